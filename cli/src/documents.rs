@@ -1,15 +1,12 @@
 //! Documents as commands name them: by a file and its salt, or by a fingerprint.
 
 use std::fs::File;
-use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use tributary_client::{DocumentFingerprint, Salt, fingerprint};
-
-/// More than a salt with its line end.
-const SALT_FILE_BYTES_MAX: u64 = 128;
+use tributary_client::DocumentFingerprint;
+use tributary_verifier::{files, fingerprint};
 
 /// The options of a command that can have a document.
 #[derive(Debug, Args)]
@@ -56,14 +53,8 @@ impl DocumentArguments {
 impl Hashing {
     fn of(&self, document: Option<&Path>) -> Result<Option<DocumentFingerprint>> {
         let Some(path) = document else { return Ok(self.fingerprint) };
-        let salt = self.salt.as_deref().map(read_salt).transpose()?;
+        let salt = self.salt.as_deref().map(files::salt).transpose()?;
         let hashed = File::open(path).and_then(|file| fingerprint(file, salt.as_ref()));
         hashed.map(Some).with_context(|| format!("cannot read {}", path.display()))
     }
-}
-
-fn read_salt(path: &Path) -> Result<Salt> {
-    let text = File::open(path).and_then(|file| io::read_to_string(file.take(SALT_FILE_BYTES_MAX)));
-    let text = text.with_context(|| format!("cannot read the salt {}", path.display()))?;
-    text.parse().with_context(|| format!("{} holds no salt of `records new-salt`", path.display()))
 }

@@ -72,10 +72,10 @@ impl RecordedDocument {
     /// Its status with the parties that cause it, such as `waiting for bravo`.
     #[must_use]
     pub fn in_words(&self) -> String {
-        match (&self.withdrawn_by[..], &self.waiting_for[..]) {
-            ([], []) => format!("confirmed by {}", self.confirmed_by.join(", ")),
-            ([], waiting) => format!("waiting for {}", waiting.join(", ")),
-            (withdrawn, _) => format!("withdrawn by {}", withdrawn.join(", ")),
-        }
+        tributary_verifier::words::document(
+            &self.confirmed_by,
+            &self.waiting_for,
+            &self.withdrawn_by,
+        )
     }
 }

@@ -1,10 +1,9 @@
 //! `cargo xtask package`: `tributary` as an archive and as a Debian package.
 //!
-//! Both have the same files: the program, a link to it for each program that it replaced, the
-//! systemd unit, manual pages, shell completions, the licence, the guides and an example
-//! configuration. The
-//! archive works wherever it is unpacked. Debian's own tools build the Debian package, because
-//! cargo-deb would have to be compiled first.
+//! Both have the same files: the program, a link to it for each program that it replaced, the light
+//! verifier, the systemd unit, manual pages, shell completions, the licence, the guides and an example
+//! configuration. The archive works wherever it is unpacked. Debian's own tools build the Debian
+//! package, because cargo-deb would have to be compiled first.
 
 mod version;
 
@@ -21,6 +20,8 @@ use crate::setup;
 /// Programs that `tributary` has replaced. It knows which subcommand each name stands for.
 const OLD_NAMES: [&str; 5] = ["shard-node", "hf-aggregator", "router", "relay", "loadtest"];
 
+const VERIFIER: &str = "tributary-verify";
+
 const COMPLETIONS: [(&str, &str); 3] = [
     ("bash", "share/bash-completion/completions/tributary"),
     ("fish", "share/fish/vendor_completions.d/tributary.fish"),
@@ -31,7 +32,7 @@ const UNIT: &str = "tributary@.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
 const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
 /// What an operator needs of `docs`.
-const PAGES: [&str; 3] = ["DATABASE.md", "UPGRADING.md", "reference"];
+const PAGES: [&str; 4] = ["DATABASE.md", "UPGRADING.md", "VERIFIER.md", "reference"];
 const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
@@ -136,10 +137,13 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     for folder in [&prefix.join("bin"), &manual, &documents, &units] {
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
     }
-    // Keeps the names of functions, for backtraces.
     let installed = prefix.join("bin/tributary");
-    let mut strip = command::program("strip");
-    command::run(strip.args(["--strip-debug", "-o"]).arg(&installed).arg(program))?;
+    // Keeps the names of functions, for backtraces.
+    for name in ["tributary", VERIFIER] {
+        let mut strip = command::program("strip");
+        strip.args(["--strip-debug", "-o"]).arg(prefix.join("bin").join(name));
+        command::run(strip.arg(program.with_file_name(name)))?;
+    }
     for name in OLD_NAMES {
         symlink("tributary", prefix.join("bin").join(name))?;
     }
@@ -205,7 +209,7 @@ fn try_installed(prefix: &Path) -> Result<()> {
         program
     };
     print!("{}", command::read(program("tributary").arg("--version"))?);
-    for name in OLD_NAMES {
+    for name in OLD_NAMES.into_iter().chain([VERIFIER]) {
         command::read(program(name).arg("--help"))?;
     }
     let shown = command::read(program("tributary").args(["demo", "--once"]))?;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::json;
-use tributary_client::{Client, Epochs, EpochsProof, Genesis};
+use tributary_client::Client;
 
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
@@ -42,13 +42,4 @@ pub async fn run(client: &Client, record: Option<&Path>, format: Format) -> Resu
         documents.push(json!({ "epoch": id, "began": began, "backup": backup, "cuts": cuts }));
     }
     print(format, &rows, &json!({ "epochs": documents }))
-}
-
-/// The epochs in a file of `proofs epochs --record`, if a quorum of the HF chain has signed them.
-pub fn read_record(path: &Path, genesis: &Genesis) -> Result<Epochs> {
-    let shown = path.display();
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {shown}"))?;
-    let proof: EpochsProof = serde_json::from_str(&text)
-        .with_context(|| format!("{shown} holds no record of epochs"))?;
-    proof.verify(genesis).with_context(|| format!("{shown} does not hold"))
 }

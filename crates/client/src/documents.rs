@@ -1,10 +1,9 @@
 //! The fingerprints of documents. A document itself never leaves the caller's machine.
 
 use std::fmt;
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::str::FromStr;
 
-use ring::digest::{Context, SHA256};
 use tributary_chain::record::DocumentFingerprint;
 use tributary_types::Hash;
 use tributary_types::hash::HexError;
@@ -18,18 +17,8 @@ pub struct Salt(Hash);
 ///
 /// # Errors
 /// Those of reading `document`.
-pub fn fingerprint(
-    mut document: impl Read,
-    salt: Option<&Salt>,
-) -> io::Result<DocumentFingerprint> {
-    let mut hasher = Hasher(Context::new(&SHA256));
-    if let Some(salt) = salt {
-        writeln!(hasher, "{salt}")?;
-    }
-    io::copy(&mut document, &mut hasher)?;
-    let mut sha256 = [0; 32];
-    sha256.copy_from_slice(hasher.0.finish().as_ref());
-    Ok(DocumentFingerprint::from_bytes(sha256))
+pub fn fingerprint(document: impl Read, salt: Option<&Salt>) -> io::Result<DocumentFingerprint> {
+    tributary_verifier::fingerprint(document, salt.map(|salt| &salt.0))
 }
 
 impl Salt {
@@ -57,18 +46,5 @@ impl FromStr for Salt {
     type Err = HexError;
     fn from_str(text: &str) -> Result<Self, HexError> {
         text.trim_ascii_end().parse().map(Self)
-    }
-}
-
-struct Hasher(Context);
-
-impl Write for Hasher {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.update(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }

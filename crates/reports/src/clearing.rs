@@ -3,12 +3,11 @@
 mod pacs009;
 
 use tributary_client::{
-    Amount, AssetEntry, Backing, Balance, ClearingEvent, ClearingProof, HeadroomLevel, Money,
-    Scheme, WindowReport, WindowTransfer, Wire, WirePurpose,
+    Amount, AssetEntry, ClearingEvent, HeadroomLevel, Money, Scheme, WindowReport, WindowTransfer,
+    Wire, WirePurpose,
 };
 
 pub use self::pacs009::pacs009;
-use crate::charter::words::list;
 use crate::times::iso;
 use crate::{Cell, InstitutionNames, cells};
 
@@ -101,54 +100,5 @@ pub fn event_words(event: &ClearingEvent, asset: &AssetEntry) -> String {
 }
 
 pub fn scheme_words(scheme: &Scheme, names: &InstitutionNames) -> String {
-    let (asset, code) = (&scheme.asset, scheme.asset.code);
-    match scheme.backing {
-        Backing::Issuer((issuer, supply)) => {
-            let issued = Money::new(Balance::of(scheme.issued, scheme.redeemed), asset);
-            format!(
-                "Only {} issues {code}. {issued} of at most {} are outstanding.",
-                names.name(issuer),
-                Money::new(supply, asset)
-            )
-        }
-        Backing::Agent(agent) => {
-            let state = match (scheme.is_enforced, scheme.covered_since) {
-                (false, _) => "Debts are counted, but no cover limits them yet.",
-                (true, None) => {
-                    "Cover is being enforced, but not every chain has confirmed that it suffices."
-                }
-                (true, Some(_)) => "Cover is enforced.",
-            };
-            format!("The agent of {code} is {}. {state}", names.name(agent))
-        }
-    }
-}
-
-/// What a valid proof proves.
-pub fn proved_facts(proof: &ClearingProof, names: &InstitutionNames) -> String {
-    let (scheme, asset) = (proof.scheme(), &proof.scheme().asset);
-    let Some(WindowReport { window, closed, transfers, .. }) = proof.window() else {
-        let blocks =
-            scheme.chains.iter().map(|it| format!("block {} of chain {}", it.height, it.chain));
-        return format!("{}\nThat counts up to {}.", scheme_words(scheme, names), list(blocks));
-    };
-    let mut text = format!(
-        "Window {} of {} closed at {}. This has {} of its {} lines:",
-        window.number,
-        asset.code,
-        iso(closed),
-        transfers.len(),
-        window.members
-    );
-    for it in transfers {
-        let [paid, received] =
-            [it.line.turnover.paid, it.line.turnover.received].map(|it| Money::new(it, asset));
-        text += &format!(
-            "\n{} paid {paid} and received {received}; net {}",
-            names.name(it.member),
-            Money::new(it.line.net(), asset)
-        );
-        text.extend(it.settled.map(|(_, wire)| format!("; settled by {:?}", wire.key.as_str())));
-    }
-    text
+    tributary_verifier::words::scheme(scheme, &names.0)
 }

@@ -1,6 +1,7 @@
 //! The names by which people call institutions.
 
 use tributary_client::{AskError, Client, InstitutionEntry, InstitutionId, RecordSubject};
+use tributary_verifier::words;
 
 /// Each institution is called by its name, or by its number if the name could be misread.
 pub struct InstitutionNames(pub Vec<InstitutionEntry>);
@@ -17,16 +18,7 @@ impl InstitutionNames {
     /// # Errors
     /// A sentence, unless exactly one institution is called so.
     pub fn find(&self, text: &str) -> Result<InstitutionId, String> {
-        let number = text.parse::<InstitutionId>().ok();
-        let mut found =
-            self.0.iter().filter(|it| number.map_or(it.name.as_str() == text, |id| it.id == id));
-        match (found.next(), found.next()) {
-            (Some(entry), None) => Ok(entry.id),
-            (Some(_), Some(_)) => {
-                Err(format!("several institutions are named {text}: give its number"))
-            }
-            (None, _) => Err(format!("there is no institution {text:?}")),
-        }
+        words::find_institution(text, &self.0)
     }
 
     /// Reads `OWNER/NAME`, or a `NAME` of the institution `own`.
@@ -44,8 +36,6 @@ impl InstitutionNames {
 
     #[must_use]
     pub fn name(&self, id: InstitutionId) -> String {
-        let name = self.0.iter().find(|it| it.id == id).map(|it| it.name.to_string());
-        let is_clear = |name: &String| !name.contains(['/', ',']) && self.find(name) == Ok(id);
-        name.filter(is_clear).unwrap_or_else(|| id.to_string())
+        words::institution(id, &self.0)
     }
 }

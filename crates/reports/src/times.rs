@@ -6,19 +6,12 @@ use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{Date, OffsetDateTime};
 use tributary_client::{KEY_KEPT_MIN, TimeMs};
+pub use tributary_verifier::words::iso;
 
 pub const DAY_MS: u64 = 24 * 3_600 * 1_000;
 const NS_PER_MS: i128 = 1_000_000;
 const UNITS_MS: [(&str, u64); 5] =
     [("d", DAY_MS), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
-
-/// `2026-03-01T09:30:00.000Z`. A time after the year 9999 stays a number.
-pub fn iso(time: TimeMs) -> String {
-    let format =
-        format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
-    let moment = OffsetDateTime::from_unix_timestamp_nanos(i128::from(time.get()) * NS_PER_MS);
-    moment.ok().and_then(|it| it.format(format).ok()).unwrap_or_else(|| format!("{time} ms"))
-}
 
 /// A time with its offset from UTC.
 pub fn parse_time(text: &str) -> Result<TimeMs, String> {

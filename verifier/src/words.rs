@@ -1,0 +1,92 @@
+//! Times, institutions, documents and schemes in words. Reports and pages use the same ones.
+
+use time::OffsetDateTime;
+use time::macros::format_description;
+use tributary_chain::clearing::Backing;
+use tributary_chain::operation::InstitutionEntry;
+use tributary_ledger::Balance;
+use tributary_ledger::clearing::Scheme;
+use tributary_types::{InstitutionId, TimeMs};
+
+use crate::money::Money;
+
+const NS_PER_MS: i128 = 1_000_000;
+
+/// `2026-03-01T09:30:00.000Z`. A time after the year 9999 stays a number.
+#[must_use]
+pub fn iso(time: TimeMs) -> String {
+    let format =
+        format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
+    let moment = OffsetDateTime::from_unix_timestamp_nanos(i128::from(time.get()) * NS_PER_MS);
+    moment.ok().and_then(|it| it.format(format).ok()).unwrap_or_else(|| format!("{time} ms"))
+}
+
+/// By number or by name.
+///
+/// # Errors
+/// A sentence, unless exactly one institution is called so.
+pub fn find_institution(text: &str, all: &[InstitutionEntry]) -> Result<InstitutionId, String> {
+    let number = text.parse::<InstitutionId>().ok();
+    let mut found =
+        all.iter().filter(|it| number.map_or(it.name.as_str() == text, |id| it.id == id));
+    match (found.next(), found.next()) {
+        (Some(entry), None) => Ok(entry.id),
+        (Some(_), Some(_)) => {
+            Err(format!("several institutions are named {text}: give its number"))
+        }
+        (None, _) => Err(format!("there is no institution {text:?}")),
+    }
+}
+
+/// Its name, or its number if the name could be misread.
+#[must_use]
+pub fn institution(id: InstitutionId, all: &[InstitutionEntry]) -> String {
+    let name = all.iter().find(|it| it.id == id).map(|it| it.name.to_string());
+    let is_clear =
+        |name: &String| !name.contains(['/', ',']) && find_institution(name, all) == Ok(id);
+    name.filter(is_clear).unwrap_or_else(|| id.to_string())
+}
+
+pub(crate) fn institutions(ids: &[InstitutionId], all: &[InstitutionEntry]) -> Vec<String> {
+    ids.iter().map(|id| institution(*id, all)).collect()
+}
+
+/// A document's status with the parties that cause it, such as `waiting for bravo`.
+#[must_use]
+pub fn document(
+    confirmed_by: &[String],
+    waiting_for: &[String],
+    withdrawn_by: &[String],
+) -> String {
+    match (withdrawn_by, waiting_for) {
+        ([], []) => format!("confirmed by {}", confirmed_by.join(", ")),
+        ([], waiting) => format!("waiting for {}", waiting.join(", ")),
+        (withdrawn, _) => format!("withdrawn by {}", withdrawn.join(", ")),
+    }
+}
+
+/// What backs an asset.
+#[must_use]
+pub fn scheme(scheme: &Scheme, all: &[InstitutionEntry]) -> String {
+    let (asset, code) = (&scheme.asset, scheme.asset.code);
+    match scheme.backing {
+        Backing::Issuer((issuer, supply)) => {
+            let issued = Money::new(Balance::of(scheme.issued, scheme.redeemed), asset);
+            format!(
+                "Only {} issues {code}. {issued} of at most {} are outstanding.",
+                institution(issuer, all),
+                Money::new(supply, asset)
+            )
+        }
+        Backing::Agent(agent) => {
+            let state = match (scheme.is_enforced, scheme.covered_since) {
+                (false, _) => "Debts are counted, but no cover limits them yet.",
+                (true, None) => {
+                    "Cover is being enforced, but not every chain has confirmed that it suffices."
+                }
+                (true, Some(_)) => "Cover is enforced.",
+            };
+            format!("The agent of {code} is {}. {state}", institution(agent, all))
+        }
+    }
+}
