@@ -1,0 +1,113 @@
+//! Checks the column `stage`, which decides the movements but is under no root.
+//!
+//! It follows from the other outcomes. A decision needs a pending outcome before it on its chain. A
+//! transfer that is decided as committed needs an arrival on another chain, and an arrival needs a transfer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tributary_types::{ChainId, Encode as _, Link, PaymentKind};
+
+use super::report::Report;
+use crate::error::{Result, damaged};
+use crate::rows::block::BlockRows;
+use crate::rows::outcomes::{Outcome, Stage};
+use crate::rows::place::Place;
+
+/// The bytes of a record.
+type Record = Vec<u8>;
+
+#[derive(Default)]
+pub(super) struct Stages {
+    /// Refunds and transfers, each with whether it is a transfer.
+    pending: BTreeMap<(ChainId, Record), bool>,
+    /// Committed transfers with only an arrival, or only a decision.
+    unmatched: BTreeMap<Record, Unmatched>,
+}
+
+struct Unmatched {
+    place: Place,
+    stage: Stage,
+    /// Whether the warehouse has all blocks that its block has heard from.
+    is_covered: bool,
+}
+
+impl Stages {
+    pub(super) fn check(&mut self, block: &BlockRows, is_covered: bool) -> Result<()> {
+        let place = Place::of(&block.header);
+        let last_operation = block.operations.last().map(|it| it.ordinal);
+        let mut is_late = false;
+        for outcome in &block.outcomes {
+            let is_submitted = outcome.stage == Stage::Submitted;
+            let is_in_order =
+                if is_submitted { !is_late } else { last_operation < Some(outcome.ordinal) };
+            is_late |= !is_submitted;
+            if !is_in_order || !self.take(outcome, place, is_covered) {
+                let problem = format!("outcome {} cannot have its stage", outcome.ordinal);
+                return Err(damaged(place, problem));
+            }
+        }
+        Ok(())
+    }
+
+    /// After the last block of all chains.
+    pub(super) fn finish(self, report: &mut Report) {
+        let in_transit = self.pending.into_iter().filter(|(_, is_transfer)| *is_transfer);
+        let mut in_transit: BTreeSet<_> = in_transit.map(|((_, record), _)| record).collect();
+        for (record, Unmatched { place, stage, is_covered }) in self.unmatched {
+            match stage {
+                Stage::Arrived if in_transit.remove(&record) => {}
+                _ if is_covered => report.find(place, "a transfer has no other side on any chain"),
+                _ => report.transfers_under_way += 1,
+            }
+        }
+        report.transfers_under_way += in_transit.len() as u64;
+    }
+
+    /// Whether the outcome can have its stage.
+    fn take(&mut self, outcome: &Outcome, place: Place, is_covered: bool) -> bool {
+        let &Outcome { record, receipt, stage, .. } = outcome;
+        let payment = match record.parse() {
+            Ok(payment) if !receipt.replay => payment,
+            _ => return stage == Stage::Submitted,
+        };
+        let is_leg = matches!(receipt.link(), Some(Link::LegOf(first)) if first != payment.id);
+        let is_transfer = payment.kind == PaymentKind::Transfer;
+        if !is_transfer && !matches!(payment.kind, PaymentKind::Refund | PaymentKind::Payout) {
+            return stage == if is_leg { Stage::Leg } else { Stage::Submitted };
+        }
+        let (key, code) = ((place.chain, record.to_bytes()), receipt.code);
+        let (was_pending, is_paid) = (self.pending.contains_key(&key), code.is_committed());
+        let is_returned = code.is_refused() && !receipt.previous_debit.is_none();
+        let fits = match stage {
+            Stage::Submitted => !(was_pending && is_paid || is_returned),
+            Stage::Leg => false,
+            Stage::Decided if is_transfer && !is_paid => was_pending && is_returned,
+            Stage::Decided if is_transfer => was_pending && receipt.previous_credit.is_none(),
+            Stage::Decided => was_pending && !code.is_pending(),
+            Stage::Credited => was_pending && is_transfer && is_paid,
+            Stage::Arrived => {
+                is_transfer
+                    && !was_pending
+                    && !code.is_pending()
+                    && receipt.previous_debit.is_none()
+            }
+        };
+        if matches!(stage, Stage::Decided | Stage::Credited) {
+            self.pending.remove(&key);
+        } else if code.is_pending() {
+            self.pending.insert(key.clone(), is_transfer);
+        }
+        if !(is_transfer && is_paid && matches!(stage, Stage::Arrived | Stage::Decided)) {
+            return fits;
+        }
+        match self.unmatched.remove(&key.1) {
+            Some(other) => fits && other.stage != stage,
+            None => {
+                fits && self
+                    .unmatched
+                    .insert(key.1, Unmatched { place, stage, is_covered })
+                    .is_none()
+            }
+        }
+    }
+}
