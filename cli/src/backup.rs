@@ -1,17 +1,26 @@
-//! `backup`: copies a running cluster, verifies the copy, and restores nodes from it.
+//! `backup`: copies a running cluster, verifies the copy, makes checkpoints in it, and restores nodes.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{ClientConfig, load_genesis};
 use tributary_host::NodeConfig;
-use tributary_host::backup::{self, Backup, BackupError, Manifest};
+use tributary_host::backup::{
+    self, Backup, BackupError, FollowOptions, Manifest, Replayed, Report, Start,
+};
+use tributary_objects::{Location, LocationError};
 use tributary_service::Topology;
 use tributary_service::keys::write_seed;
 use tributary_transport::Role;
+use tributary_types::ChainId;
 
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
@@ -29,9 +38,22 @@ pub enum BackupCommand {
         file: PathBuf,
     },
     /// Create a backup while the cluster runs, or add what is new. --cluster is an auditor's directory.
-    Create(Place),
+    Create {
+        #[command(flatten)]
+        place: Place,
+        #[command(flatten)]
+        following: Following,
+    },
     /// Execute the whole backup again, and check its signatures and books. It needs only the genesis.
-    Verify(Place),
+    Verify {
+        #[command(flatten)]
+        place: Place,
+        /// Execute only the blocks after each chain's checkpoint. Older ones are checked by their hashes.
+        #[arg(long)]
+        from_checkpoints: bool,
+    },
+    /// Store each chain's state in the backup, so that a restore begins there. It needs only the genesis.
+    Checkpoint(Place),
     /// Make the data of this machine's nodes from a backup. Only for a cluster whose nodes are all lost.
     ///
     /// Run it as root. It gives the data to the user who owns the nodes' keys.
@@ -41,16 +63,37 @@ pub enum BackupCommand {
         /// The backup's id. Every node of the cluster must be restored with the same one.
         #[arg(long)]
         id: String,
+        /// Load no checkpoint, and execute all blocks.
+        #[arg(long)]
+        from_genesis: bool,
     },
 }
 
 #[derive(Debug, Args)]
 pub struct Place {
-    /// The backup's directory.
-    directory: PathBuf,
+    /// The backup's directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=FILE.
+    #[arg(value_parser = OsStringValueParser::new().try_map(parse_location))]
+    directory: Location,
     /// The file of `backup new-key`.
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
+}
+
+#[derive(Debug, Args)]
+pub struct Following {
+    /// Keep running, and add what is new about every second.
+    #[arg(long)]
+    follow: bool,
+    /// Make a checkpoint of each chain after this much time.
+    #[arg(long, value_name = "DURATION", default_value = "1d", requires = "follow")]
+    #[arg(value_parser = tributary_loadtest::parse_duration)]
+    checkpoint_every: Duration,
+    /// Make no checkpoints, because `backup checkpoint` runs elsewhere.
+    #[arg(long, requires = "follow", conflicts_with = "checkpoint_every")]
+    no_checkpoints: bool,
+    /// Serve /metrics, /readyz and /healthz at this address.
+    #[arg(long, value_name = "ADDRESS", requires = "follow")]
+    http: Option<SocketAddr>,
 }
 
 pub async fn run(layout: Layout, command: BackupCommand, format: Format) -> Result<()> {
@@ -59,36 +102,54 @@ pub async fn run(layout: Layout, command: BackupCommand, format: Format) -> Resu
 
 fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Result<()> {
     let genesis = || load_genesis(&layout.genesis()).context("see --cluster");
-    let (manifest, done) = match command {
+    let (Report { manifest, chains }, done) = match command {
         BackupCommand::NewKey { file } => {
             write_seed(file, &rand::random())?;
             tell("Keep a copy of the key elsewhere: a backup cannot be read without it.");
             return Ok(());
         }
-        BackupCommand::Create(place) => (create(layout, &open(place)?)?, "is complete"),
-        BackupCommand::Verify(place) => {
-            (backup::verify(&open(place)?, &genesis()?)?, "is valid, and its books balance")
+        BackupCommand::Create { place, following } if following.follow => {
+            return follow(layout, open(place)?, following);
         }
-        BackupCommand::Restore { place, id } => {
+        BackupCommand::Create { place, .. } => {
+            let manifest = create(layout, &open(place)?)?;
+            (Report { manifest, chains: BTreeMap::new() }, "is complete")
+        }
+        BackupCommand::Verify { place, from_checkpoints } => {
+            let start = if *from_checkpoints { Start::Checkpoint } else { Start::Genesis };
+            let report = backup::verify_from(&open(place)?, &genesis()?, start)?;
+            (report, "is valid, and its books balance")
+        }
+        BackupCommand::Checkpoint(place) => {
+            (backup::checkpoint(&open(place)?, &genesis()?)?, "has its checkpoints")
+        }
+        BackupCommand::Restore { place, id, from_genesis } => {
+            let start = if *from_genesis { Start::Genesis } else { Start::Checkpoint };
             let all = topology(layout, Topology::read)?.nodes;
             let own = all.iter().filter_map(|node| local_config(layout, node).transpose());
             let own = own.collect::<Result<Vec<_>>>()?;
             ensure!(!own.is_empty(), "{} has no node's configuration", layout.root().display());
-            let restored = backup::restore(&open(place)?, id, &genesis()?, &own);
+            let restored = backup::restore_from(&open(place)?, id, &genesis()?, &own, start);
             // Also after a failure: an interrupted run may have completed the data of a node.
             let handed_over = own.iter().try_for_each(hand_over);
-            let manifest = restored?;
+            let report = restored?;
             handed_over?;
-            (manifest, "is restored on this machine")
+            (report, "is restored on this machine")
         }
     };
-    print_tips(&manifest, format)?;
+    print_tips(&manifest, &chains, format)?;
+    chains.iter().for_each(|(chain, replayed)| tell(&describe(*chain, replayed)));
     tell(&format!("Backup {} {done}.", manifest.id()));
     Ok(())
 }
 
+/// A path need not be valid text.
+fn parse_location(given: OsString) -> Result<Location, LocationError> {
+    given.to_str().map_or_else(|| Ok(Location::Directory(given.clone().into())), str::parse)
+}
+
 fn open(place: &Place) -> Result<Backup> {
-    Backup::open(&place.directory, &place.key).map_err(|error| match &error {
+    Backup::open_at(&place.directory, &place.key).map_err(|error| match &error {
         BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied => anyhow!(
             "{error}: run the command with plain `sudo`. A restore then gives the data to the user \
              of the nodes"
@@ -106,21 +167,55 @@ fn hand_over(node: &NodeConfig) -> Result<()> {
 }
 
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {
-    let ClientConfig { credentials, genesis, .. } = ClientConfig::load(&layout.client())?;
-    ensure!(
-        credentials.identity().role == Role::Auditor,
-        "a backup reads everything, so --cluster must be an auditor's directory: `tributary \
-         certificates issue auditor backup --out DIR` makes one"
-    );
+    let ClientConfig { credentials, genesis, .. } = auditor(layout)?;
     Ok(backup::take(backup, &genesis, &topology(layout, Topology::load)?, &credentials)?)
 }
 
-fn print_tips(manifest: &Manifest, format: Format) -> Result<()> {
+fn follow(layout: &Layout, backup: Backup, following: &Following) -> Result<()> {
+    let ClientConfig { credentials, genesis, .. } = auditor(layout)?;
+    topology(layout, Topology::read)?;
+    let checkpoint_every = (!following.no_checkpoints).then_some(following.checkpoint_every);
+    let options =
+        FollowOptions { topology: layout.topology(), checkpoint_every, http: following.http };
+    Ok(backup::follow(backup, genesis, credentials, options)?)
+}
+
+fn auditor(layout: &Layout) -> Result<ClientConfig> {
+    let config = ClientConfig::load(&layout.client())?;
+    ensure!(
+        config.credentials.identity().role == Role::Auditor,
+        "a backup reads everything, so --cluster must be an auditor's directory: `tributary \
+         certificates issue auditor backup --out DIR` makes one"
+    );
+    Ok(config)
+}
+
+fn print_tips(
+    manifest: &Manifest,
+    replayed: &BTreeMap<ChainId, Replayed>,
+    format: Format,
+) -> Result<()> {
     let (mut rows, mut chains) = (Rows::new(&["chain", "height", "time"]), Vec::new());
     for (chain, tip) in &manifest.tips {
         let (height, time) = (tip.header.height, iso(tip.header.time));
-        chains.push(json!({ "chain": chain, "height": height, "time": time }));
+        let mut entry = json!({ "chain": chain, "height": height, "time": time });
+        if let Some(Replayed { began, ended, executed, damaged }) = replayed.get(chain) {
+            entry["replay"] = json!({
+                "began": began, "ended": ended, "executed": executed, "damaged_checkpoints": damaged,
+            });
+        }
+        chains.push(entry);
         rows.push(vec![chain.to_string(), height.to_string(), time]);
     }
     print(format, &rows, &json!({ "id": manifest.id(), "chains": chains }))
+}
+
+fn describe(chain: ChainId, Replayed { began, ended, executed, .. }: &Replayed) -> String {
+    let start = match began.get() {
+        0 => "the genesis".to_owned(),
+        height => format!("its checkpoint of block {height}"),
+    };
+    format!(
+        "Chain {chain} began at {start}, and reached block {ended}. Executed blocks: {executed}."
+    )
 }

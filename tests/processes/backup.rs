@@ -2,6 +2,7 @@
 //! Old blocks move to another disk.
 
 mod epochs;
+mod follow;
 
 use std::fs;
 use std::net::UdpSocket;
@@ -40,11 +41,13 @@ impl Vault {
         self.folder.path().join(name)
     }
 
-    fn line(&self, verb: &str, directory: &str) -> String {
+    /// `place` is a bucket, or a directory in the vault.
+    pub fn line(&self, verb: &str, place: &str) -> String {
         let folder = shown(self.folder.path());
         let auditor = format!(" --cluster {folder}/auditor");
         let auditor = if verb.starts_with("restore") { "" } else { &auditor };
-        format!("backup {verb} {folder}/{directory} --key {folder}/key{auditor}")
+        let above = if place.starts_with("s3://") { "" } else { &format!("{folder}/") };
+        format!("backup {verb} {above}{place} --key {folder}/key{auditor}")
     }
 
     /// Returns the backup's id.
@@ -71,10 +74,14 @@ impl Vault {
 
     /// Replaces the data of a cluster that does not run.
     pub fn restore_over(&self, cluster: &Cluster, id: &str) {
+        Self::remove_data(cluster);
+        cluster.says(&self.line(&format!("restore --id {id}"), "backup"), 0, &["is restored"]);
+    }
+
+    fn remove_data(cluster: &Cluster) {
         for node in Topology::load(&cluster.path().join("topology.toml")).expect("read").nodes {
             fs::remove_dir_all(cluster.path().join(node.name).join("data")).expect("removed");
         }
-        cluster.says(&self.line(&format!("restore --id {id}"), "backup"), 0, &["is restored"]);
     }
 }
 

@@ -117,6 +117,31 @@ fn a_backup_of_format_1_is_restored_and_accepts_payments() {
     check_cluster(&cluster, RULES_OF_BACKUP);
 }
 
+#[test]
+fn a_backup_of_format_1_gets_checkpoints_and_later_blocks() {
+    let cluster = unpacked_cluster(RULES_OF_BACKUP);
+    let vault = Vault::in_folder(unpack("backup-1"));
+    let first_file = || std::fs::read(vault.path("backup/chain-1/0/1")).expect("read");
+    let (id, before) = (std::fs::read_to_string(vault.path("id")).expect("an id"), first_file());
+    vault.restore_over(&cluster, &id);
+    cluster.run(&["cluster", "renew"]);
+    cluster.start(&[]);
+    let issue =
+        format!("certificates issue auditor backup --out {}", shown(&vault.path("auditor")));
+    cluster.says(&issue, 0, &[]);
+    let says = |verb, parts: &[&str]| cluster.says(&vault.line(verb, "backup"), 0, parts);
+    says("checkpoint", &["Chain 1 began at the genesis", &id]);
+    says("verify --from-checkpoints", &["Chain 1 began at its checkpoint", &id]);
+    let later = vault.create(&cluster);
+    assert_ne!(later, id);
+    says("checkpoint", &["Chain 1 began at its checkpoint"]);
+    says("verify", &[&later]);
+    assert_eq!(first_file(), before);
+    cluster.stop();
+    vault.restore_over(&cluster, &later);
+    check_cluster(&cluster, RULES_OF_BACKUP);
+}
+
 fn unpack(name: &str) -> tempfile::TempDir {
     let (files, archive) = (scratch(), fixtures().join(format!("{name}.tar.gz")));
     tar(&["--extract", "--gzip", "--file", shown(&archive), "--directory", shown(files.path())]);

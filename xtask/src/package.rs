@@ -1,7 +1,7 @@
 //! `cargo xtask package`: `tributary` as an archive and as a Debian package.
 //!
 //! Both have the same files: the program, a link to it for each program that it replaced, the light
-//! verifier, the systemd unit, manual pages, shell completions, the licence, the guides and an example
+//! verifier, the systemd units, manual pages, shell completions, the licence, the guides and an example
 //! configuration. The archive works wherever it is unpacked. Debian's own tools build the Debian
 //! package, because cargo-deb would have to be compiled first.
 
@@ -29,6 +29,7 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ];
 
 const UNIT: &str = "tributary@.service";
+const BACKUP_UNIT: &str = "tributary-backup.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
 const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
 /// What an operator needs of `docs`.
@@ -154,7 +155,9 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
         fs::write(path, command::read(command::program(&installed).args(["completions", shell]))?)?;
     }
     let (root, deploy) = (command::root(), command::root().join("deploy"));
-    fs::copy(deploy.join("systemd").join(UNIT), units.join(UNIT)).context(UNIT)?;
+    for unit in [UNIT, BACKUP_UNIT] {
+        fs::copy(deploy.join("systemd").join(unit), units.join(unit)).context(unit)?;
+    }
     fs::copy(root.join("LICENSE"), documents.join("copyright")).context("LICENSE")?;
     let mut copy = command::program("cp");
     let examples = ["three-institutions", "monitoring", "container"].map(|name| deploy.join(name));

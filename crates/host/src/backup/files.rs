@@ -1,153 +1,272 @@
-//! The files of a backup.
+//! The files of a backup, in a directory or a bucket.
 //!
 //! ```text
-//! manifest                  the last block of each chain; JSON
-//! chain-N/MILLION/HEIGHT    consecutive blocks from that height on, without their outcomes
+//! manifest, manifests/GENERATION    the last block of each chain, and where its blocks are
+//! chain-N/MILLION/HEIGHT[-TAG]      consecutive blocks from that height on, or an index of such files
+//! checkpoints/chain-N/…             states of the chain
 //! ```
 //!
-//! Each file is a mark, a random nonce, and its content sealed by ChaCha20-Poly1305 together with its
-//! name. So a file that is changed, cut or renamed is refused. Blocks that the manifest covers are
-//! never written again. An interrupted run may leave files that nothing refers to.
+//! Each file is the mark of its format, and its content encrypted together with its name. So a file
+//! that is changed, cut or renamed is refused. No file but `manifest` is ever written again.
 
+use std::fmt;
 use std::fs::{self, File, TryLockError};
-use std::io;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use tributary_files::PUBLIC_MODE;
-use tributary_types::{BlockHeight, ChainId, Hash};
-use tributary_wire::node::ArchivedBlock;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tributary_objects::{EncryptionKey, Location, ObjectStore};
 
-use super::{BackupError, Manifest, at, system};
+use super::{BackupError, at, system};
 
-const MARK: &[u8] = b"tributary backup 1\n";
-const KEY_CONTEXT: &str = "tributary backup 1 encryption key";
-const MANIFEST: &str = "manifest";
+const KEY_PURPOSE: &str = "tributary backup 1 encryption key";
 const LOCK: &str = "lock";
-const HEIGHTS_PER_FOLDER: u64 = 1_000_000;
+const ZSTD_LEVEL: i32 = 3;
+/// Most bytes of a compressed file's content. Writers end a file far below it.
+const CONTENT_BYTES_MAX: u64 = 256 << 20;
 
-/// A directory with its key.
+/// A store with its key.
 #[derive(Debug)]
 pub struct Backup {
-    directory: PathBuf,
-    key: LessSafeKey,
+    pub(super) store: ObjectStore,
+    key: EncryptionKey,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    /// Nothing is compressed, and blocks lack their outcomes. It is only read.
+    First,
+    Second,
+}
+
+/// Makes the name of a file unique, and tells for which manifest or checkpoint it was written. Once
+/// that generation exists, no writer can begin to refer to the file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Tag {
+    generation: u64,
+    random: u64,
 }
 
 impl Backup {
-    /// Reads the key, and nothing else.
+    /// As [`Backup::open_at`], for a directory.
     ///
     /// # Errors
     /// [`BackupError::Io`], [`BackupError::NoKey`].
     pub fn open(directory: &Path, key_file: &Path) -> Result<Self, BackupError> {
-        let no_key = || BackupError::NoKey(key_file.to_owned());
-        let text = fs::read_to_string(key_file).map_err(at(key_file))?;
-        let secret: Hash = text.trim().parse().map_err(|_| no_key())?;
-        let key = blake3::derive_key(KEY_CONTEXT, secret.as_bytes());
-        let key = UnboundKey::new(&CHACHA20_POLY1305, &key).map_err(|_| no_key())?;
-        Ok(Self { directory: directory.to_owned(), key: LessSafeKey::new(key) })
+        Self::open_at(&directory.into(), key_file)
     }
 
-    /// Creates the directory. Others cannot write to it until the file is dropped.
-    pub(super) fn lock(&self) -> Result<File, BackupError> {
-        fs::create_dir_all(&self.directory).map_err(at(&self.directory))?;
-        let path = self.directory.join(LOCK);
+    /// Reads the key and a bucket's credentials, and nothing else.
+    ///
+    /// # Errors
+    /// [`BackupError::Io`], [`BackupError::NoKey`], [`BackupError::Store`].
+    pub fn open_at(location: &Location, key_file: &Path) -> Result<Self, BackupError> {
+        let key = EncryptionKey::read(key_file, KEY_PURPOSE)?;
+        Ok(Self { store: ObjectStore::open(location)?, key })
+    }
+
+    /// Creates the directory. Others cannot add blocks to it until the file is dropped. A bucket has
+    /// no lock.
+    pub(super) fn lock(&self) -> Result<Option<File>, BackupError> {
+        let Location::Directory(directory) = self.store.location() else { return Ok(None) };
+        fs::create_dir_all(directory).map_err(at(directory))?;
+        let path = directory.join(LOCK);
         let file = File::create(&path).map_err(at(&path))?;
         match file.try_lock() {
-            Ok(()) => Ok(file),
-            Err(TryLockError::WouldBlock) => Err(BackupError::InUse(self.directory.clone())),
+            Ok(()) => Ok(Some(file)),
+            Err(TryLockError::WouldBlock) => Err(BackupError::InUse(directory.clone())),
             Err(TryLockError::Error(error)) => Err(at(&path)(error)),
         }
     }
 
-    /// # Errors
-    /// [`BackupError::Missing`] before the first complete run, or an error of the file.
-    pub fn manifest(&self) -> Result<Manifest, BackupError> {
-        let path = self.directory.join(MANIFEST);
-        if !path.try_exists().map_err(at(&path))? {
-            return Err(BackupError::Missing(self.directory.clone()));
+    /// The path or URL of a file, for errors.
+    pub(super) fn place(&self, name: &str) -> PathBuf {
+        self.store.location().place_of(name).into()
+    }
+
+    pub(super) fn find(&self, name: &str) -> Result<Option<(Format, Vec<u8>)>, BackupError> {
+        let Some(file) = self.store.get(name)? else { return Ok(None) };
+        let marked = [Format::Second, Format::First]
+            .into_iter()
+            .find_map(|format| Some((format, file.strip_prefix(format.mark())?)));
+        let (format, encrypted) = marked.ok_or_else(|| self.unknown(name))?;
+        let content = self.key.decrypt(&format.label(name), encrypted);
+        Ok(Some((format, content.map_err(|_| BackupError::Undecryptable(self.place(name)))?)))
+    }
+
+    /// A file that must be there.
+    pub(super) fn read(&self, name: &str, format: Format) -> Result<Vec<u8>, BackupError> {
+        match self.find(name)? {
+            Some((found, content)) if found == format => Ok(content),
+            Some(_) => Err(self.unknown(name)),
+            None => Err(self.lacks(name)),
         }
-        serde_json::from_slice(&self.read(MANIFEST)?).map_err(|_| BackupError::UnknownFormat(path))
     }
 
-    pub(super) fn put_manifest(&self, manifest: &Manifest) -> Result<(), BackupError> {
-        self.write(MANIFEST, serde_json::to_vec(manifest).map_err(system)?)
+    pub(super) fn read_compressed(&self, name: &str) -> Result<Vec<u8>, BackupError> {
+        decompress(&self.read(name, Format::Second)?).ok_or_else(|| self.unknown(name))
     }
 
-    pub(super) fn blocks(
-        &self,
-        chain: ChainId,
-        first: BlockHeight,
-    ) -> Result<Vec<ArchivedBlock>, BackupError> {
-        let name = name_of(chain, first);
-        let blocks = tributary_wire::decode::<Vec<ArchivedBlock>>(&self.read(&name)?).ok();
-        let blocks = blocks.filter(|blocks| !blocks.is_empty());
-        blocks.ok_or_else(|| BackupError::UnknownFormat(self.directory.join(name)))
-    }
-
-    /// `blocks` ascend.
-    pub(super) fn put_blocks(&self, blocks: &[ArchivedBlock]) -> Result<(), BackupError> {
-        let Some(ArchivedBlock { header, .. }) = blocks.first() else { return Ok(()) };
-        self.write(&name_of(header.chain, header.height), tributary_wire::encode(&blocks))
-    }
-
-    fn read(&self, name: &str) -> Result<Vec<u8>, BackupError> {
-        let path = self.directory.join(name);
-        let file = fs::read(&path).map_err(at(&path))?;
-        let parts = file.strip_prefix(MARK).and_then(<[u8]>::split_first_chunk::<NONCE_LEN>);
-        let (nonce, sealed) = parts.ok_or_else(|| BackupError::UnknownFormat(path.clone()))?;
-        let (nonce, mut content) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
-        let opened = self.key.open_in_place(nonce, Aad::from(name), &mut content);
-        let length = opened.map_err(|_| BackupError::Undecryptable(path))?.len();
-        content.truncate(length);
-        Ok(content)
+    pub(super) fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<T, BackupError> {
+        serde_json::from_slice(&self.read_compressed(name)?).map_err(|_| self.unknown(name))
     }
 
     /// The file is durable on return. After a crash it has its old or its new content.
-    fn write(&self, name: &str, mut content: Vec<u8>) -> Result<(), BackupError> {
-        let (path, nonce) = (self.directory.join(name), rand::random::<[u8; NONCE_LEN]>());
-        let unique = Nonce::assume_unique_for_key(nonce);
-        self.key.seal_in_place_append_tag(unique, Aad::from(name), &mut content).map_err(system)?;
-        let written = || -> io::Result<()> {
-            path.parent().map_or(Ok(()), tributary_files::create_directory)?;
-            tributary_files::replace(&path, [MARK, &nonce, &content].concat(), PUBLIC_MODE)
-        };
-        written().map_err(at(&path))
+    pub(super) fn write(&self, name: &str, content: &[u8]) -> Result<(), BackupError> {
+        Ok(self.store.put(name, self.sealed(name, content))?)
+    }
+
+    /// Returns `false`, and changes nothing, if another writer or an earlier run has taken the name.
+    pub(super) fn write_new(&self, name: &str, content: &[u8]) -> Result<bool, BackupError> {
+        let file = bytes::Bytes::from(self.sealed(name, content));
+        // A bucket's client repeats a request whose reply was lost, and then meets its own file.
+        Ok(self.store.put_new(name, file.clone())? || self.store.get(name)? == Some(file))
+    }
+
+    /// The files in a folder whose names are numbers, the highest first.
+    pub(super) fn generations(&self, folder: &str) -> Result<Vec<u64>, BackupError> {
+        let listed = self.store.list(folder)?;
+        let mut found: Vec<u64> =
+            listed.iter().filter_map(|it| last_part(&it.name).parse().ok()).collect();
+        found.sort_unstable_by(|a, b| b.cmp(a));
+        Ok(found)
+    }
+
+    /// Writes the next numbered file of a folder, and returns the older ones, the highest first. Of
+    /// several writers at most one succeeds.
+    pub(super) fn add_generation(
+        &self,
+        folder: &str,
+        generation: u64,
+        content: &[u8],
+    ) -> Result<Vec<u64>, BackupError> {
+        // A slow writer finds its number free again once that file is deleted. A higher one exists then.
+        if self.write_new(&format!("{folder}/{generation}"), content)?
+            && let Some((newest, older)) = self.generations(folder)?.split_first()
+            && *newest == generation
+        {
+            return Ok(older.to_vec());
+        }
+        Err(BackupError::InUse(self.place("")))
+    }
+
+    pub(super) fn unknown(&self, name: &str) -> BackupError {
+        BackupError::UnknownFormat(self.place(name))
+    }
+
+    pub(super) fn lacks(&self, name: &str) -> BackupError {
+        at(&self.place(name))(io::Error::new(io::ErrorKind::NotFound, "No such file"))
+    }
+
+    fn sealed(&self, name: &str, content: &[u8]) -> Vec<u8> {
+        [Format::Second.mark(), &self.key.encrypt(&Format::Second.label(name), content)].concat()
     }
 }
 
-fn name_of(chain: ChainId, first: BlockHeight) -> String {
-    format!("chain-{chain}/{}/{first}", first.get() / HEIGHTS_PER_FOLDER)
+impl Format {
+    const fn mark(self) -> &'static [u8] {
+        match self {
+            Self::First => b"tributary backup 1\n",
+            Self::Second => b"tributary backup 2\n",
+        }
+    }
+
+    /// The labels differ, so that a changed mark is refused too.
+    fn label(self, name: &str) -> String {
+        match self {
+            Self::First => name.to_owned(),
+            Self::Second => format!("2:{name}"),
+        }
+    }
+}
+
+impl Tag {
+    pub(super) fn new(generation: u64) -> Self {
+        Self { generation, random: rand::random() }
+    }
+
+    /// Takes apart a file's name of the form `NUMBER` or `NUMBER-TAG`, into that number and the tag's
+    /// generation.
+    pub(super) fn parse_name(name: &str) -> Option<(u64, Option<u64>)> {
+        match last_part(name).split('-').collect::<Vec<_>>()[..] {
+            [number] => Some((number.parse().ok()?, None)),
+            [number, generation, _] => Some((number.parse().ok()?, Some(generation.parse().ok()?))),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Tag {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}-{:016x}", self.generation, self.random)
+    }
+}
+
+pub(super) fn compress(content: &[u8]) -> Result<Vec<u8>, BackupError> {
+    zstd::bulk::compress(content, ZSTD_LEVEL).map_err(system)
+}
+
+pub(super) fn compress_json(value: &impl Serialize) -> Result<Vec<u8>, BackupError> {
+    compress(&serde_json::to_vec(value).map_err(system)?)
+}
+
+#[must_use]
+pub fn decompress(compressed: &[u8]) -> Option<Vec<u8>> {
+    let (decoder, mut content) = (zstd::Decoder::with_buffer(compressed).ok()?, Vec::new());
+    let length = decoder.take(CONTENT_BYTES_MAX + 1).read_to_end(&mut content).ok()?;
+    (length as u64 <= CONTENT_BYTES_MAX).then_some(content)
+}
+
+fn last_part(name: &str) -> &str {
+    name.rsplit_once('/').map_or(name, |(_, last)| last)
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
+
+    pub fn open(folder: &Path, key: &str) -> Result<Backup, BackupError> {
+        fs::write(folder.join("key"), key).unwrap();
+        Backup::open(folder, &folder.join("key"))
+    }
 
     #[test]
     fn a_file_opens_only_unchanged_under_its_name_and_with_its_key() {
         let folder = tempfile::tempdir().unwrap();
-        let open = |key: &str| {
-            fs::write(folder.path().join("key"), key).unwrap();
-            Backup::open(folder.path(), &folder.path().join("key"))
-        };
+        let open = |key: &str| open(folder.path(), key);
         assert!(matches!(open("secret"), Err(BackupError::NoKey(_))));
         let (backup, other) = (open(&"1".repeat(64)).unwrap(), open(&"2".repeat(64)).unwrap());
-        backup.write("a/b", b"ann pays the bakery".to_vec()).unwrap();
-        assert_eq!(backup.read("a/b").unwrap(), b"ann pays the bakery");
-        assert!(matches!(other.read("a/b"), Err(BackupError::Undecryptable(_))));
+        backup.write("a/b", b"ann pays the bakery").unwrap();
+        assert_eq!(backup.read("a/b", Format::Second).unwrap(), b"ann pays the bakery");
+        assert!(matches!(other.find("a/b"), Err(BackupError::Undecryptable(_))));
         let sealed = fs::read(folder.path().join("a/b")).unwrap();
         assert!(!sealed.windows(6).any(|part| part == b"bakery"));
         fs::write(folder.path().join("a/c"), &sealed).unwrap();
-        assert!(matches!(backup.read("a/c"), Err(BackupError::Undecryptable(_))));
+        assert!(matches!(backup.find("a/c"), Err(BackupError::Undecryptable(_))));
         for place in 0..sealed.len() {
             let mut changed = sealed.clone();
-            changed[place] ^= 1;
+            // This also turns the mark into that of the other format.
+            changed[place] ^= 3;
             for content in [&changed[..], &sealed[..place]] {
                 fs::write(folder.path().join("a/b"), content).unwrap();
-                assert!(backup.read("a/b").is_err(), "byte {place}");
+                assert!(backup.find("a/b").is_err(), "byte {place}");
             }
         }
         let _held = backup.lock().unwrap();
         assert!(matches!(backup.lock(), Err(BackupError::InUse(_))));
+    }
+
+    #[test]
+    fn a_generation_is_added_once_also_after_its_file_is_deleted() {
+        let folder = tempfile::tempdir().unwrap();
+        let backup = open(folder.path(), &"1".repeat(64)).unwrap();
+        let add = |generation| backup.add_generation("a", generation, b"same");
+        assert_eq!(add(9).unwrap(), [0; 0]);
+        assert!(matches!(add(9), Err(BackupError::InUse(_))));
+        assert_eq!(add(10).unwrap(), [9]);
+        backup.store.delete("a/9").unwrap();
+        assert!(matches!(add(9), Err(BackupError::InUse(_))));
+        assert_eq!(backup.generations("a").unwrap()[0], 10);
     }
 }

@@ -2,39 +2,59 @@
 //!
 //! | module | |
 //! | --- | --- |
-//! | [`files`] | the encrypted files |
+//! | [`files`] | the encrypted files, in a directory or a bucket |
+//! | [`manifest`] | what a backup contains |
+//! | [`blocks`] | finds and reads the files of blocks |
+//! | [`merge`] | writes them, joins small ones, and deletes replaced ones |
 //! | [`nodes`] | asks the nodes, and believes only what a quorum has signed |
 //! | [`take`](mod@take) | adds the new blocks |
-//! | [`replay`] | executes all blocks again, to verify them or to restore nodes |
+//! | [`follow`](mod@follow) | does so every second |
+//! | [`source`] | executes or copies the blocks of one chain |
+//! | [`checkpoints`] | states from which execution can begin |
+//! | [`replay`] | brings all chains to their tips, to verify them or to restore nodes |
 //! | [`restore`](mod@restore) | makes a node's data |
 //!
 //! The reasons are in docs/adr/25-backup.md.
 
+mod blocks;
+mod checkpoints;
 mod files;
+mod follow;
+mod manifest;
+mod merge;
 pub(crate) mod nodes;
 mod replay;
 mod restore;
+mod source;
 mod take;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tributary_chain::epoch::{Cut, Restore, ShortId};
-use tributary_chain::{Certificate, Header};
 use tributary_ledger::{BooksError, Genesis, ShapeProof};
+use tributary_objects::{KeyError, ObjectError};
 use tributary_replica::store::StorageFault;
 use tributary_service::data_dir::DataDirError;
-use tributary_types::{ChainId, Encode as _, Hash};
+use tributary_types::{BlockHeight, ChainId, Hash};
 
+pub use checkpoints::checkpoint;
 pub use files::Backup;
+pub use follow::{FollowOptions, follow};
+pub use manifest::{Manifest, Tip};
 pub(crate) use nodes::Nodes;
-pub use replay::verify;
-pub use restore::restore;
+pub use replay::{verify, verify_from};
+pub use restore::{restore, restore_from};
 pub use take::take;
 
 use crate::replay::ReplayError;
+
+/// What the fuzz targets use. It may change at any time.
+#[doc(hidden)]
+pub mod fuzzing {
+    pub use super::checkpoints::{decode_sealed, decode_state};
+    pub use super::files::decompress;
+}
 
 #[derive(Debug, Error)]
 pub enum BackupError {
@@ -74,52 +94,63 @@ pub enum BackupError {
     DataDir(#[from] DataDirError),
     #[error(transparent)]
     Storage(#[from] StorageFault),
+    #[error(transparent)]
+    Store(#[from] ObjectError),
+    #[error("the blocks of the backup are valid, but {}", .0.join("; "))]
+    DamagedCheckpoints(Vec<String>),
+    #[error("{} no longer has the last manifest that was written. Is its disk mounted?", .0.display())]
+    WentBack(PathBuf),
+    #[error("the process stops")]
+    Stopped,
+    /// A thread of [`follow`](follow()) has ended.
+    #[error("{0}")]
+    Failed(String),
 }
 
-/// What a backup contains. It is written last, so a run that is interrupted changes nothing.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Manifest {
-    pub cluster: Hash,
-    /// A chain without blocks has none.
-    pub tips: BTreeMap<ChainId, Tip>,
-    /// Proves the added chains.
-    shape: Option<ShapeProof>,
-    /// The content of a node's file of revoked certificates.
-    revocations: Vec<u8>,
+/// Where the execution of each chain begins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Start {
+    Genesis,
+    /// At its newest valid checkpoint, if it has one.
+    Checkpoint,
 }
 
-/// The last block of a chain in a backup.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Tip {
-    pub header: Header,
-    certificate: Certificate,
+/// What was executed of a backup.
+#[derive(Debug, Clone)]
+pub struct Report {
+    pub manifest: Manifest,
+    pub chains: BTreeMap<ChainId, Replayed>,
 }
 
-impl Manifest {
-    /// Equal ids mean equal blocks.
-    #[must_use]
-    pub fn id(&self) -> String {
-        self.short_id().to_string()
-    }
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Replayed {
+    /// The height of the checkpoint that was loaded, or 0 for the genesis.
+    pub began: BlockHeight,
+    /// The height of the resulting state.
+    pub ended: BlockHeight,
+    /// The blocks between the two, and those of format 1 whose outcomes a restored node needs.
+    pub executed: u64,
+    /// One sentence for each damaged checkpoint that was met.
+    pub damaged: Vec<String>,
+}
 
-    fn short_id(&self) -> ShortId {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(self.cluster.as_bytes());
-        for tip in self.tips.values() {
-            hasher.update(&tip.header.to_bytes());
+impl BackupError {
+    /// Whether a file is missing or wrong. A fault of the store or of this machine is no damage.
+    fn is_damage(&self) -> bool {
+        match self {
+            Self::Io { source, .. } => source.kind() == std::io::ErrorKind::NotFound,
+            Self::Undecryptable(_) | Self::UnknownFormat(_) | Self::Invalid { .. } => true,
+            _ => false,
         }
-        ShortId::of(&Hash::from_bytes(hasher.finalize().into()))
     }
+}
 
-    fn restore(&self) -> Restore {
-        let cut =
-            |&Tip { header: Header { chain, height, time, .. }, .. }| Cut { chain, height, time };
-        Restore { backup: self.short_id(), cuts: self.tips.values().map(cut).collect() }
-    }
-
-    fn check_cluster(&self, genesis: &Genesis) -> Result<(), BackupError> {
-        let (expected, found) = (genesis.hash(), self.cluster);
-        if expected == found { Ok(()) } else { Err(BackupError::OtherCluster { expected, found }) }
+impl From<KeyError> for BackupError {
+    fn from(error: KeyError) -> Self {
+        match error {
+            KeyError::Io { path, source } => Self::Io { path, source },
+            KeyError::NoKey(path) => Self::NoKey(path),
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tributary_chain::epoch::Epochs;
 use tributary_chain::succession::Succession;
@@ -18,7 +19,7 @@ use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 
-use super::{BackupError, Tip};
+use super::{BackupError, Manifest, Tip};
 use crate::archive::verify::{ChainRules, ValidatorSets};
 
 /// Longer than a node waits for a certificate.
@@ -28,6 +29,8 @@ const ASK_LIMIT: Duration = Duration::from_secs(20);
 /// After a slower reply with blocks the next node is asked, so that none can draw a backup out.
 const SLOW_REPLY: Duration = Duration::from_secs(2);
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
+/// Enough for a follower to execute the last blocks of a backup.
+const TELL_LIMIT: Duration = Duration::from_secs(2);
 const WRONG_KIND: &str = "its reply is of another kind";
 const TOO_OLD: &str = "its program is too old for backups";
 
@@ -147,6 +150,20 @@ impl<'a> Nodes<'a> {
         self.ask(rules.chain, &NodeRequest::Blocks { chain: rules.chain, from, to }, accept).await
     }
 
+    /// Tells every node of each chain how far the backup reaches. A node that misses it only keeps its
+    /// old blocks for longer. The tasks end within [`TELL_LIMIT`], or when the set is dropped.
+    pub fn tell_backed_up(&mut self, manifest: &Manifest) -> JoinSet<()> {
+        let mut tasks = JoinSet::new();
+        for (&chain, Tip { header, .. }) in &manifest.tips {
+            let (height, header) = (header.height, header.hash(&manifest.cluster));
+            for (_, node) in self.topology.nodes_of(chain) {
+                let link = self.links.to(&node.name, node.address);
+                tasks.spawn(tell(link, NodeRequest::BackedUp { chain, height, header }));
+            }
+        }
+        tasks
+    }
+
     async fn query<T>(
         &mut self,
         chain: ChainId,
@@ -222,6 +239,21 @@ impl<'a> Nodes<'a> {
             }
             sleep(ROUND_PAUSE).await;
         }
+    }
+}
+
+async fn tell(link: PeerLink, request: NodeRequest) {
+    let repeated = async {
+        while let Err(reason) = ask_one(&link, &request).await {
+            tracing::debug!("{} has not taken the height of the backup: {reason}", link.name());
+            if !link.is_connected() {
+                return;
+            }
+            sleep(ROUND_PAUSE).await;
+        }
+    };
+    if timeout(TELL_LIMIT, repeated).await.is_err() {
+        tracing::debug!("{} learns the height of the backup from a later run", link.name());
     }
 }
 

@@ -1,54 +1,72 @@
-//! Executes every block of a backup again, from the genesis on. It believes nothing in the files:
-//! - Each block must give the header that it came with, and a quorum must have signed the last one.
+//! Brings every chain of a backup to its tip, from a checkpoint or the genesis. Besides the checks of
+//! [each chain](super::source) and [checkpoint](super::checkpoints):
+//! - A quorum must have signed each chain's last header.
 //! - Both ends of each channel must agree.
 //! - The books of all chains together must balance.
 
 use std::collections::BTreeMap;
 
 use tributary_chain::epoch::Restore;
-use tributary_chain::{Certificate, Header};
 use tributary_ledger::books::ChannelBooks;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
-use tributary_ledger::{ChannelStatus, Genesis, IndexKey, Ledger, check_books};
-use tributary_replica::store::StoredBlock;
+use tributary_ledger::{ChannelStatus, Genesis, Ledger, check_books};
 use tributary_transport::trust::Anchor;
-use tributary_types::{ChainId, Encode as _, SigningKey};
+use tributary_types::{BlockHeight, ChainId, Encode as _};
 use tributary_wire::node::ArchivedBlock;
 
+use super::checkpoints::{check_all, generations, load_newest};
 use super::restore::NewData;
-use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, of, system, with_added};
-use crate::replay::{ReplayedPages, execute};
+use super::source::{ChainSource, check_certificate};
+use super::{Backup, BackupError, Manifest, Replayed, Report, Start};
+use super::{all_chains, invalid, system, with_added};
+use crate::replay::ReplayedPages;
 use crate::signatures::SignaturePool;
+use crate::stop::Stop;
 
-/// It needs neither a cluster nor its keys.
+const FIRST_BLOCK: BlockHeight = BlockHeight::new(1);
+
+/// As [`verify_from`] the genesis.
 ///
 /// # Errors
 /// [`BackupError`] for the first thing that is wrong.
 pub fn verify(backup: &Backup, genesis: &Genesis) -> Result<Manifest, BackupError> {
-    let manifest = backup.manifest()?;
-    replay(backup, &manifest, genesis, &mut [])?;
-    Ok(manifest)
+    verify_from(backup, genesis, Start::Genesis).map(|report| report.manifest)
 }
 
-/// Gives each of `nodes` the chains that it hosts. Returns the anchor of the backup's charter.
+/// Reads every file, whatever the start. It needs neither a cluster nor its keys.
+///
+/// # Errors
+/// [`BackupError`] for the first thing that is wrong. Damaged checkpoints come last.
+pub fn verify_from(
+    backup: &Backup,
+    genesis: &Genesis,
+    start: Start,
+) -> Result<Report, BackupError> {
+    let (report, _) = replay(backup, backup.manifest()?, genesis, start, None)?;
+    let damaged: Vec<_> = report.chains.values().flat_map(|it| it.damaged.clone()).collect();
+    if damaged.is_empty() { Ok(report) } else { Err(BackupError::DamagedCheckpoints(damaged)) }
+}
+
+/// Gives each of `nodes` the chains that it hosts. Without `nodes` it checks all files instead. Also
+/// returns the anchor of the backup's charter.
 pub(super) fn replay(
     backup: &Backup,
-    manifest: &Manifest,
+    manifest: Manifest,
     genesis: &Genesis,
-    nodes: &mut [NewData],
-) -> Result<Option<Anchor>, BackupError> {
+    start: Start,
+    mut nodes: Option<&mut [NewData]>,
+) -> Result<(Report, Option<Anchor>), BackupError> {
     manifest.check_cluster(genesis)?;
-    let genesis = with_added(genesis, manifest.shape.as_ref())?;
-    let signatures = SignaturePool::new(0, 0).map_err(system)?;
+    let genesis = &with_added(genesis, manifest.shape.as_ref())?;
+    let (signatures, stop) = (&SignaturePool::new(0, 0).map_err(system)?, &Stop::default());
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
-    let mut anchor = None;
-    for chain in all_chains(&genesis) {
-        let key = IndexKey::of_validator(&SigningKey::from_seed(rand::random()));
-        let mut ledger = Ledger::genesis_keyed(&genesis, chain, key).map_err(invalid(chain))?;
+    let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), nodes.is_none());
+    for chain in all_chains(genesis) {
+        let source = ChainSource { backup, manifest: &manifest, genesis, chain, signatures, stop };
+        let nodes = nodes.as_deref_mut().unwrap_or_default();
         let mut hosts: Vec<_> = nodes.iter_mut().filter(|node| node.hosts(chain)).collect();
-        if let Some(tip) = manifest.tips.get(&chain) {
-            replay_chain(backup, tip, &mut ledger, &signatures, &hosts)?;
-        }
+        let (mut ledger, replayed) = replay_chain(&source, start, checks_all, &hosts)?;
+        chains.insert(chain, replayed);
         anchor = anchor.or(crate::trust::anchor_of(&ledger));
         end_chain(&mut ledger, &manifest.restore(), &mut hosts)?;
         added.extend(ledger.shape().into_iter().flat_map(|shape| shape.added));
@@ -62,7 +80,7 @@ pub(super) fn replay(
         report.channels.retain(|it| is_active(&added, it.peer) || has_money(it));
     }
     check_books(&books)?;
-    Ok(anchor)
+    Ok((Report { manifest, chains }, anchor))
 }
 
 /// A chain that is not active has never had money.
@@ -71,36 +89,69 @@ pub(super) fn is_active(added: &[AddedChain], chain: ChainId) -> bool {
 }
 
 fn replay_chain(
-    backup: &Backup,
-    tip: &Tip,
-    ledger: &mut Ledger,
-    signatures: &SignaturePool,
+    source: &ChainSource<'_>,
+    start: Start,
+    checks_all: bool,
     hosts: &[&mut NewData],
-) -> Result<(), BackupError> {
-    let chain = ledger.chain();
+) -> Result<(Ledger, Replayed), BackupError> {
+    let (chain, mut damaged) = (source.chain, Vec::new());
     let mut sealed = ReplayedPages::new(hosts.iter().map(|host| host.sealed()).collect());
-    while ledger.header().height < tip.header.height {
-        let (mut stored, mut certified) = (Vec::new(), Vec::new());
-        for block in backup.blocks(chain, ledger.header().height.next())? {
-            let ArchivedBlock { header, body, certificate, .. } = block;
-            let result = execute(ledger, &sealed, signatures, &header, &body).map_err(of(chain))?;
-            if let Some(certificate) = certificate {
-                check_certificate(ledger, &header, &certificate)?;
-                certified.push((header.clone(), certificate));
-            }
-            let outcomes = result.outcomes.to_bytes().into();
-            stored.push(StoredBlock { header, body: body.into(), outcomes });
+    let candidates = match start {
+        Start::Genesis => Vec::new(),
+        Start::Checkpoint => generations(source.backup, chain)?,
+    };
+    let loaded = load_newest(source, &candidates, &mut sealed, &mut damaged)?;
+    if checks_all {
+        check_all(source, loaded.as_ref().map(|it| it.generation), &mut damaged)?;
+    }
+    let (mut ledger, mut executed) = match loaded.map(|it| it.ledger) {
+        None => (source.genesis_state()?, 0),
+        Some(ledger) if checks_all => {
+            source.copy(FIRST_BLOCK, &ledger, &|_| Ok(())).map(|()| (ledger, 0))?
         }
-        hosts.iter().try_for_each(|host| host.put(&stored, &certified))?;
-        sealed.release(ledger).map_err(of(chain))?;
+        Some(ledger) => {
+            put_old_blocks(source, &ledger, hosts).map(|executed| (ledger, executed))?
+        }
+    };
+    let (began, ended) = (ledger.header().height, source.tip_height());
+    let put = |blocks: &[ArchivedBlock]| hosts.iter().try_for_each(|host| host.put(blocks));
+    executed += source.execute(&mut ledger, &mut sealed, ended, &put)?;
+    if let Some(tip) = source.manifest.tips.get(&chain) {
+        if *ledger.header() != tip.header {
+            return Err(invalid(chain)("its blocks do not end with the manifest's header"));
+        }
+        check_certificate(&ledger, &tip.certificate)?;
+        hosts.iter().try_for_each(|host| host.put_certificate(&tip.header, &tip.certificate))?;
     }
-    if *ledger.header() != tip.header {
-        return Err(invalid(chain)("its blocks do not end with the manifest's header".to_owned()));
+    Ok((ledger, Replayed { began, ended, executed, damaged }))
+}
+
+/// Gives each host the blocks up to the checkpoint that its store of old blocks lacks. Returns how many
+/// had to be executed for their outcomes.
+fn put_old_blocks(
+    source: &ChainSource<'_>,
+    checkpoint: &Ledger,
+    hosts: &[&mut NewData],
+) -> Result<u64, BackupError> {
+    let top = checkpoint.header();
+    let firsts = hosts.iter().map(|host| host.first_needed(source, top));
+    let firsts = firsts.collect::<Result<Vec<_>, _>>()?;
+    let Some(&first) = firsts.iter().min() else { return Ok(0) };
+    let put = |blocks: &[ArchivedBlock]| {
+        hosts.iter().zip(&firsts).try_for_each(|(host, first)| {
+            host.put(&blocks[blocks.partition_point(|it| it.header.height < *first)..])
+        })
+    };
+    let format_1_through = source.format_1_through().min(top.height);
+    if first > format_1_through {
+        return source.copy(first, checkpoint, &put).map(|()| 0);
     }
-    check_certificate(ledger, &tip.header, &tip.certificate)?;
-    hosts
-        .iter()
-        .try_for_each(|host| host.put(&[], &[(tip.header.clone(), tip.certificate.clone())]))
+    let (mut ledger, mut sealed) = (source.genesis_state()?, ReplayedPages::new(Vec::new()));
+    let executed = source.execute(&mut ledger, &mut sealed, format_1_through, &put)?;
+    if ledger.header().hash(ledger.cluster()) != source.hash_at(format_1_through)? {
+        return Err(invalid(source.chain)("its blocks of format 1 do not lead to the later ones"));
+    }
+    source.copy(format_1_through.next(), checkpoint, &put).map(|()| executed)
 }
 
 /// Appends the block after which the chain waits for its epoch. It is the same on every machine.
@@ -110,19 +161,9 @@ fn end_chain(
     hosts: &mut [&mut NewData],
 ) -> Result<(), BackupError> {
     let (body, result) = ledger.execute_restore(restore).map_err(invalid(ledger.chain()))?;
-    let outcomes = result.outcomes.to_bytes().into();
-    let last = [StoredBlock { header: result.header, body: body.into(), outcomes }];
-    hosts.iter_mut().try_for_each(|host| host.put(&last, &[]).and_then(|()| host.end_chain(ledger)))
-}
-
-/// `header` is the ledger's last one.
-fn check_certificate(
-    ledger: &Ledger,
-    header: &Header,
-    certificate: &Certificate,
-) -> Result<(), BackupError> {
-    let checked = certificate.verify(ledger.cluster(), header, ledger.validator_set());
-    checked.map_err(|error| invalid(header.chain)(format!("block {}: {error}", header.height)))
+    let outcomes = result.outcomes.to_bytes();
+    let last = [ArchivedBlock { header: result.header, body, outcomes, certificate: None }];
+    hosts.iter_mut().try_for_each(|host| host.put(&last).and_then(|()| host.end_chain(ledger)))
 }
 
 /// By chain and peer.

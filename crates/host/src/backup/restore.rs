@@ -5,19 +5,21 @@
 //! their place, and moved there once the whole backup is verified.
 
 use std::fs;
-use std::path::PathBuf;
 
 use tributary_chain::{Certificate, Header};
 use tributary_files::PUBLIC_MODE;
 use tributary_ledger::{Genesis, Ledger};
-use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault, StoredBlock};
+use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault};
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_storage::SealedPages;
 use tributary_transport::trust::Anchor;
-use tributary_types::ChainId;
+use tributary_types::{BlockHeight, ChainId};
+use tributary_wire::node::ArchivedBlock;
 
 use super::replay::replay;
-use super::{Backup, BackupError, Manifest, at};
+use super::source::ChainSource;
+use super::{Backup, BackupError, Manifest, Report, Start, at};
+use crate::archive::verify::stored;
 use crate::config::NodeConfig;
 use crate::storage::Storage;
 
@@ -26,21 +28,35 @@ const TERM: u64 = 1;
 
 /// The data of one node, under construction.
 pub(super) struct NewData {
-    data_dir: PathBuf,
-    chains: Vec<ChainId>,
+    config: NodeConfig,
     storage: Storage,
 }
 
-/// None of the nodes may have data. `id` is the one that all operators have agreed on.
+/// As [`restore_from`] the checkpoints.
 ///
 /// # Errors
-/// [`BackupError`]. No node has data then, unless the last step has failed.
+/// [`BackupError`].
 pub fn restore(
     backup: &Backup,
     id: &str,
     genesis: &Genesis,
     nodes: &[NodeConfig],
 ) -> Result<Manifest, BackupError> {
+    restore_from(backup, id, genesis, nodes, Start::Checkpoint).map(|report| report.manifest)
+}
+
+/// None of the nodes may have data. `id` is the one that all operators have agreed on. The nodes get
+/// the same states from any start.
+///
+/// # Errors
+/// [`BackupError`]. No node has data then, unless the last step has failed.
+pub fn restore_from(
+    backup: &Backup,
+    id: &str,
+    genesis: &Genesis,
+    nodes: &[NodeConfig],
+    start: Start,
+) -> Result<Report, BackupError> {
     let manifest = backup.manifest()?;
     manifest.check_cluster(genesis)?;
     if manifest.id() != id {
@@ -52,10 +68,10 @@ pub fn restore(
         }
     }
     let mut drafts = nodes.iter().map(NewData::begin).collect::<Result<Vec<_>, _>>()?;
-    let anchor = replay(backup, &manifest, genesis, &mut drafts)?;
+    let (report, anchor) = replay(backup, manifest, genesis, start, Some(&mut drafts))?;
     nodes.iter().try_for_each(|node| restore_anchor(node, anchor))?;
-    drafts.into_iter().try_for_each(|draft| draft.finish(&manifest))?;
-    Ok(manifest)
+    drafts.into_iter().try_for_each(|draft| draft.finish(&report.manifest))?;
+    Ok(report)
 }
 
 /// The machine's own anchor may be of validators, an epoch or a charter that the backup lacks.
@@ -79,26 +95,39 @@ impl NewData {
             fs::remove_dir_all(&draft).map_err(at(&draft))?;
         }
         data_dir::create(&draft, Origin::New, [])?;
-        let chains = config.replicas.iter().map(|replica| replica.chain).collect();
-        Ok(Self { data_dir: config.data_dir.clone(), chains, storage: Storage::open(&draft, 0)? })
+        Ok(Self { config: config.clone(), storage: Storage::open(&draft, 0)? })
     }
 
     pub(super) fn hosts(&self, chain: ChainId) -> bool {
-        self.chains.contains(&chain)
+        self.config.replicas.iter().any(|replica| replica.chain == chain)
+    }
+
+    /// The lowest block that must be put here. `checkpoint` is a verified header of the chain.
+    pub(super) fn first_needed(
+        &self,
+        _source: &ChainSource<'_>,
+        _checkpoint: &Header,
+    ) -> Result<BlockHeight, BackupError> {
+        Ok(BlockHeight::new(1))
     }
 
     pub(super) fn sealed(&self) -> SealedPages {
         self.storage.database.sealed()
     }
 
-    pub(super) fn put(
+    pub(super) fn put(&self, blocks: &[ArchivedBlock]) -> Result<(), BackupError> {
+        self.storage.blocks.put_blocks(&blocks.iter().map(stored).collect::<Vec<_>>())?;
+        let mut certified =
+            blocks.iter().filter_map(|it| Some((&it.header, it.certificate.as_ref()?)));
+        certified.try_for_each(|(header, certificate)| self.put_certificate(header, certificate))
+    }
+
+    pub(super) fn put_certificate(
         &self,
-        blocks: &[StoredBlock],
-        certified: &[(Header, Certificate)],
+        header: &Header,
+        certificate: &Certificate,
     ) -> Result<(), BackupError> {
-        let store = &self.storage.blocks;
-        store.put_blocks(blocks)?;
-        Ok(certified.iter().try_for_each(|(header, it)| store.put_certificate(header, it))?)
+        Ok(self.storage.blocks.put_certificate(header, certificate)?)
     }
 
     /// Makes the chain's blocks durable too.
@@ -109,7 +138,7 @@ impl NewData {
     }
 
     fn finish(self, manifest: &Manifest) -> Result<(), BackupError> {
-        let Self { data_dir, storage, .. } = self;
+        let Self { config: NodeConfig { data_dir, .. }, storage } = self;
         drop(storage);
         let (draft, revocations) =
             (data_dir::restoring(&data_dir), data_dir::revocations(&data_dir));

@@ -13,24 +13,24 @@ use tributary_chain::epoch::Epochs;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
-use tributary_transport::{Credentials, Endpoint};
+use tributary_transport::{Credentials, Endpoint, Trust};
 use tributary_types::codec::Reader;
 use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::ArchivedBlock;
 
+use super::blocks::{ChainFiles, bytes_of};
+use super::merge::{FILE_BYTES, FileWriter, Swept, sweep};
 use super::nodes::{Nodes, rules};
 use super::replay::is_active;
 use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, system, with_added};
 use crate::archive::verify::ChainRules;
 
-/// A file ends with the reply that takes it beyond this.
-const FILE_BYTES: usize = 16 << 20;
-/// About what a header and a certificate take.
-const BLOCK_OVERHEAD_BYTES: usize = 512;
-
-struct Run<'a> {
+struct Run<'a, 'n> {
     backup: &'a Backup,
-    nodes: Nodes<'a>,
+    nodes: &'a mut Nodes<'n>,
+    /// Of the manifest that this run will write.
+    generation: u64,
+    files: BTreeMap<ChainId, ChainFiles>,
     /// With the added chains.
     genesis: Genesis,
     rules: BTreeMap<ChainId, ChainRules>,
@@ -52,31 +52,76 @@ pub fn take(
     credentials: &Credentials,
 ) -> Result<Manifest, BackupError> {
     let _lock = backup.lock()?;
-    let tips = match backup.manifest() {
-        Err(BackupError::Missing(_)) => BTreeMap::new(),
-        before => before.and_then(|it| it.check_cluster(genesis).map(|()| it.tips))?,
-    };
+    let before = backup.manifest_of(genesis)?;
+    let swept = before.as_ref().map_or(Ok(Swept::new()), |it| sweep(backup, it));
+    let swept = swept.unwrap_or_else(|error| {
+        tracing::warn!("replaced files stay for now: {error}");
+        Swept::new()
+    });
     credentials.trust().follow(genesis);
     let runtime = tributary_service::runtime::builder().build().map_err(system)?;
-    let (tips, shape) = runtime.block_on(async {
+    runtime.block_on(async {
         let endpoint = Endpoint::client(credentials).map_err(system)?;
-        let (nodes, (rules, epochs, goals)) =
-            (Nodes::new(genesis, topology, endpoint.clone()), Default::default());
-        let mut run = Run { backup, nodes, genesis: genesis.clone(), rules, epochs, tips, goals };
-        let shape = run.set_goals().await?;
-        while let Some((_, goal)) = run.goals.pop_first() {
-            run.copy(goal).await?;
-        }
+        let nodes = &mut Nodes::new(genesis, topology, endpoint.clone());
+        let manifest = extend(backup, nodes, genesis, before, &swept, credentials.trust()).await?;
+        nodes.tell_backed_up(&manifest).join_all().await;
         endpoint.close().await;
-        Ok::<_, BackupError>((run.tips, shape))
-    })?;
-    let revocations = credentials.trust().to_file();
-    let manifest = Manifest { cluster: genesis.hash(), tips, shape, revocations };
+        Ok(manifest)
+    })
+}
+
+/// One run. `before` is the backup's manifest. If the cluster has nothing new, nothing is written.
+pub(super) async fn extend(
+    backup: &Backup,
+    nodes: &mut Nodes<'_>,
+    genesis: &Genesis,
+    before: Option<Manifest>,
+    swept: &Swept,
+    trust: &Trust,
+) -> Result<Manifest, BackupError> {
+    let (tips, files) = before.clone().map(|it| (it.tips, it.files)).unwrap_or_default();
+    let generation = before.as_ref().map_or(1, |it| it.generation.saturating_add(1));
+    let (genesis, cluster, (rules, epochs, goals)) =
+        (genesis.clone(), genesis.hash(), Default::default());
+    let mut run = Run { backup, nodes, generation, files, genesis, rules, epochs, tips, goals };
+    let shape = run.set_goals().await?;
+    if let Some(same) =
+        before.filter(|it| run.goals.is_empty() && it.revocations == trust.to_file())
+    {
+        return Ok(same);
+    }
+    while let Some((_, goal)) = run.goals.pop_first() {
+        run.copy(goal).await?;
+    }
+    let Run { tips, mut files, .. } = run;
+    for (&chain, files) in &mut files {
+        FileWriter { backup, chain, generation, file_bytes: FILE_BYTES }
+            .merge(&mut files.listed)?;
+        files.swept_through = files.swept_through.max(swept.get(&chain).copied().unwrap_or(0));
+    }
+    let revocations = trust.to_file();
+    let manifest = Manifest { cluster, tips, shape, revocations, generation, files };
     backup.put_manifest(&manifest)?;
     Ok(manifest)
 }
 
-impl Run<'_> {
+/// Whether no chain has a block after the manifest's. It asks each chain once, and not the store.
+pub(super) async fn has_all_blocks(
+    manifest: &Manifest,
+    nodes: &mut Nodes<'_>,
+    genesis: &Genesis,
+) -> Result<bool, BackupError> {
+    let genesis = &with_added(genesis, manifest.shape.as_ref())?;
+    for chain in all_chains(genesis).filter(|it| is_active(&genesis.added, *it)) {
+        let tip = manifest.tips.get(&chain).map(|tip| tip.header.height).unwrap_or_default();
+        if nodes.head(genesis, chain).await?.height != tip {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+impl Run<'_, '_> {
     /// Returns the proof of the added chains.
     async fn set_goals(&mut self) -> Result<Option<ShapeProof>, BackupError> {
         let (first, hf_chain) = (self.genesis.clone(), self.genesis.hf_chain());
@@ -107,7 +152,7 @@ impl Run<'_> {
             self.rules.insert(chain, rules);
         }
         if with_added(&first, self.nodes.shape(&first).await?.as_ref())?.added != genesis.added {
-            let reason = "a chain was added meanwhile: repeat the command".to_owned();
+            let reason = "a chain was added meanwhile: the next run includes it".to_owned();
             return Err(BackupError::Unavailable { chain: hf_chain, reason });
         }
         for Tip { header, certificate } in found {
@@ -148,21 +193,27 @@ impl Run<'_> {
             None => Ledger::genesis(&self.genesis, chain).map_err(invalid(chain))?.header().clone(),
         };
         let mut next: (BlockHeight, Hash) = (goal.header.height, rules.hash(&goal.header));
-        let (mut file, mut bytes) = (Vec::new(), 0);
+        let (backup, generation) = (self.backup, self.generation);
+        let writer = FileWriter { backup, chain, generation, file_bytes: FILE_BYTES };
+        let (mut file, mut bytes, mut written) = (Vec::new(), 0, Vec::new());
         while next.0 >= lowest {
             for block in self.nodes.blocks(&rules, next, lowest).await? {
                 self.follow_deliveries(&block)?;
                 next = (BlockHeight::new(block.header.height.get() - 1), block.header.parent);
-                bytes += block.body.len() + BLOCK_OVERHEAD_BYTES;
-                file.push(ArchivedBlock { outcomes: Vec::new(), ..block });
+                bytes += bytes_of(&block);
+                file.push(block);
+            }
+            if next.0 < lowest && next.1 != rules.hash(&base) {
+                return Err(BackupError::OtherHistory(chain));
             }
             if bytes >= FILE_BYTES || next.0 < lowest {
                 file.reverse();
-                self.backup.put_blocks(&std::mem::take(&mut file))?;
+                written.push(writer.add(&std::mem::take(&mut file))?);
                 bytes = 0;
             }
         }
-        if next.1 == rules.hash(&base) { Ok(()) } else { Err(BackupError::OtherHistory(chain)) }
+        self.files.entry(chain).or_default().listed.extend(written.into_iter().rev());
+        Ok(())
     }
 
     fn follow_deliveries(&mut self, block: &ArchivedBlock) -> Result<(), BackupError> {

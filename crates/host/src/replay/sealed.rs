@@ -7,9 +7,11 @@ use std::os::unix::fs::PermissionsExt;
 use tempfile::TempDir;
 use tributary_chain::Body;
 use tributary_ledger::Ledger;
+use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_replica::Retained;
 use tributary_replica::store::StorageFault;
 use tributary_storage::SealedPages;
+use tributary_types::ChainId;
 
 use super::{ReplayError, invalid};
 
@@ -39,16 +41,9 @@ impl ReplayedPages {
     /// Moves the ledger's pages from memory to disk, and deletes those that it has dropped.
     pub fn release(&mut self, ledger: &mut Ledger) -> Result<(), ReplayError> {
         let (infos, pages): (Vec<_>, Vec<_>) = ledger.resident_sealed().unzip();
-        if self.stores.is_empty() && !pages.is_empty() {
-            let mut builder = tempfile::Builder::new();
-            builder.prefix("tributary-replay-").permissions(Permissions::from_mode(0o700));
-            let failed = |source| ReplayError::Io { path: std::env::temp_dir(), source };
-            let scratch = self.scratch.insert(builder.tempdir().map_err(failed)?);
-            self.stores.push(SealedPages::new(scratch.path().to_owned()));
-        }
         let chain = ledger.chain();
+        self.put(chain, &pages)?;
         for store in &self.stores {
-            store.put(chain, &pages)?;
             for page in infos.iter().filter(|page| page.id.log.is_long()) {
                 store.load(chain, page).map_err(StorageFault::from)?;
             }
@@ -56,5 +51,39 @@ impl ReplayedPages {
         }
         ledger.release_sealed(ledger.header().height);
         Ok(())
+    }
+
+    /// Writes pages. No search finds them yet.
+    pub fn put(&mut self, chain: ChainId, pages: &[SealedPage]) -> Result<(), ReplayError> {
+        if self.stores.is_empty() && !pages.is_empty() {
+            let mut builder = tempfile::Builder::new();
+            builder.prefix("tributary-replay-").permissions(Permissions::from_mode(0o700));
+            let failed = |source| ReplayError::Io { path: std::env::temp_dir(), source };
+            let scratch = self.scratch.insert(builder.tempdir().map_err(failed)?);
+            self.stores.push(SealedPages::new(scratch.path().to_owned()));
+        }
+        Ok(self.stores.iter().try_for_each(|store| store.put(chain, pages))?)
+    }
+
+    /// Makes a restored ledger ready to execute. Each page that it lacks must have been put.
+    pub fn load_missing(&self, ledger: &mut Ledger) -> Result<(), ReplayError> {
+        let chain = ledger.chain();
+        for page in ledger.missing_sealed().collect::<Vec<_>>() {
+            if page.id.log.is_long() {
+                for store in &self.stores {
+                    store.load(chain, &page).map_err(StorageFault::from)?;
+                }
+                ledger.found_on_disk(page.id);
+            } else {
+                ledger.load_sealed(&self.page(chain, &page)?).map_err(invalid)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A page that was put or released.
+    pub fn page(&self, chain: ChainId, page: &SealedInfo) -> Result<SealedPage, ReplayError> {
+        let store = self.stores.first().ok_or_else(|| invalid("no sealed page is on disk"))?;
+        Ok(store.page(chain, page).map_err(StorageFault::from)?)
     }
 }

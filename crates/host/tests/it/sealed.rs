@@ -1,6 +1,8 @@
 //! Keys and refunded sums that have left memory still count: after a restart, with damaged files,
 //! after a lost disk, and in a backup.
 
+mod checkpoints;
+
 use std::fs;
 use std::path::PathBuf;
 
