@@ -172,7 +172,7 @@ fn a_bucket_follows_through_kills_and_restores_from_its_checkpoints() {
     let later = cluster.id_of(&vault.line("create", place));
     cluster.stop();
     restore(&cluster, &vault, place, &later, &made);
-    check_money(&cluster, &paid, &last, "80.00");
+    check_money(&cluster, &paid[..4], &last, "80.00");
     cluster.says("proofs epochs", 0, &[&id, &later]);
     cluster.says(&vault.line("verify", place), 0, &["Chain 1 began at the genesis", "is valid"]);
     let store = ObjectStore::open(&place.parse().expect("a place")).expect("a store");

@@ -147,7 +147,7 @@ impl<'a> BlockStream<'a> {
     fn read_wherever_it_is(&mut self) -> Result<Vec<ArchivedBlock>, BackupError> {
         loop {
             let lacking = match self.read_listed() {
-                Err(error @ BackupError::Io { .. }) => error,
+                Err(error @ BackupError::Lacks(_)) => error,
                 read => return read,
             };
             let mut newest = self.backup.manifest()?;

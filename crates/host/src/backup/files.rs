@@ -11,7 +11,7 @@
 
 use std::fmt;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Read as _};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -156,7 +156,7 @@ impl Backup {
     }
 
     pub(super) fn lacks(&self, name: &str) -> BackupError {
-        at(&self.place(name))(io::Error::new(io::ErrorKind::NotFound, "No such file"))
+        BackupError::Lacks(self.place(name))
     }
 
     fn sealed(&self, name: &str, content: &[u8]) -> Vec<u8> {

@@ -3,6 +3,7 @@
 //! A merge only adds a file, which counts once a manifest lists it. [`sweep`] deletes later, and only
 //! what neither its manifest nor any later one can list. So it may run beside any writer.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -29,16 +30,20 @@ pub(super) struct FileWriter<'a> {
     pub generation: u64,
     /// [`FILE_BYTES`], except in tests.
     pub file_bytes: usize,
+    /// The names of the files that the run has written so far.
+    pub written: &'a RefCell<Vec<String>>,
 }
 
 impl FileWriter<'_> {
     /// `blocks` ascend, and no manifest has them yet.
     pub fn add(&self, blocks: &[ArchivedBlock]) -> Result<BlockFile, BackupError> {
         let (file, content) = (self.describe(blocks, 0)?, frame::encode(blocks));
-        match self.backup.write_new(&file.name(self.chain), &content)? {
-            true => Ok(file),
-            false => self.write_tagged(file, &content),
+        let name = file.name(self.chain);
+        if !self.backup.write_new(&name, &content)? {
+            return self.write_tagged(file, &content);
         }
+        self.written.borrow_mut().push(name);
+        Ok(file)
     }
 
     /// Shortens the list until no files are left to join.
@@ -99,7 +104,10 @@ impl FileWriter<'_> {
 
     fn write_tagged(&self, file: BlockFile, content: &[u8]) -> Result<BlockFile, BackupError> {
         let file = BlockFile { tag: Some(Tag::new(self.generation)), ..file };
-        self.backup.write(&file.name(self.chain), content).map(|()| file)
+        let name = file.name(self.chain);
+        self.backup.write(&name, content)?;
+        self.written.borrow_mut().push(name);
+        Ok(file)
     }
 }
 
@@ -190,8 +198,9 @@ mod tests {
             let (mut next, chain, file_bytes) =
                 (self.manifest.clone(), rules().chain, self.file_bytes);
             next.generation += 1;
-            let writer =
-                FileWriter { backup: &self.backup, chain, generation: next.generation, file_bytes };
+            let (backup, generation, written) =
+                (&self.backup, next.generation, &RefCell::default());
+            let writer = FileWriter { backup, chain, generation, file_bytes, written };
             let listed = &mut next.files.entry(chain).or_default().listed;
             listed.push(writer.add(blocks).unwrap());
             writer.merge(listed).unwrap();

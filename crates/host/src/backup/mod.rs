@@ -47,6 +47,7 @@ pub use replay::{verify, verify_from};
 pub use restore::{restore, restore_from};
 pub use take::take;
 
+use crate::packs::PacksError;
 use crate::replay::ReplayError;
 
 /// What the fuzz targets use. It may change at any time.
@@ -96,6 +97,10 @@ pub enum BackupError {
     Storage(#[from] StorageFault),
     #[error(transparent)]
     Store(#[from] ObjectError),
+    #[error(transparent)]
+    Packs(#[from] PacksError),
+    #[error("{}: No such file in the backup", .0.display())]
+    Lacks(PathBuf),
     #[error("the blocks of the backup are valid, but {}", .0.join("; "))]
     DamagedCheckpoints(Vec<String>),
     #[error("{} no longer has the last manifest that was written. Is its disk mounted?", .0.display())]
@@ -137,11 +142,10 @@ pub struct Replayed {
 impl BackupError {
     /// Whether a file is missing or wrong. A fault of the store or of this machine is no damage.
     fn is_damage(&self) -> bool {
-        match self {
-            Self::Io { source, .. } => source.kind() == std::io::ErrorKind::NotFound,
-            Self::Undecryptable(_) | Self::UnknownFormat(_) | Self::Invalid { .. } => true,
-            _ => false,
-        }
+        matches!(
+            self,
+            Self::Lacks(_) | Self::Undecryptable(_) | Self::UnknownFormat(_) | Self::Invalid { .. }
+        )
     }
 }
 

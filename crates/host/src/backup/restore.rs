@@ -21,6 +21,7 @@ use super::source::ChainSource;
 use super::{Backup, BackupError, Manifest, Report, Start, at};
 use crate::archive::verify::stored;
 use crate::config::NodeConfig;
+use crate::packs::adopt_for_restore;
 use crate::storage::Storage;
 
 /// Raft begins anew. Its index continues from the height.
@@ -102,13 +103,16 @@ impl NewData {
         self.config.replicas.iter().any(|replica| replica.chain == chain)
     }
 
-    /// The lowest block that must be put here. `checkpoint` is a verified header of the chain.
+    /// The lowest block that must be put here, because the node's packs end below it or it is recent.
+    /// `checkpoint` is a verified header of the chain.
     pub(super) fn first_needed(
         &self,
-        _source: &ChainSource<'_>,
-        _checkpoint: &Header,
+        source: &ChainSource<'_>,
+        checkpoint: &Header,
     ) -> Result<BlockHeight, BackupError> {
-        Ok(BlockHeight::new(1))
+        let hash_at = &mut |height| source.hash_at(height);
+        adopt_for_restore(&self.config, &self.storage, source.genesis, checkpoint, hash_at)
+            .map(BlockHeight::next)
     }
 
     pub(super) fn sealed(&self) -> SealedPages {

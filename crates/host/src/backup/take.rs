@@ -7,6 +7,7 @@
 //!
 //! This ends: a delivery's header is older than the block that contains it.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use tributary_chain::epoch::Epochs;
@@ -31,6 +32,7 @@ struct Run<'a, 'n> {
     /// Of the manifest that this run will write.
     generation: u64,
     files: BTreeMap<ChainId, ChainFiles>,
+    written: &'a RefCell<Vec<String>>,
     /// With the added chains.
     genesis: Genesis,
     rules: BTreeMap<ChainId, ChainRules>,
@@ -83,21 +85,25 @@ pub(super) async fn extend(
     let generation = before.as_ref().map_or(1, |it| it.generation.saturating_add(1));
     let (genesis, cluster, (rules, epochs, goals)) =
         (genesis.clone(), genesis.hash(), Default::default());
-    let mut run = Run { backup, nodes, generation, files, genesis, rules, epochs, tips, goals };
+    let written = &RefCell::default();
+    let mut run =
+        Run { backup, nodes, generation, files, written, genesis, rules, epochs, tips, goals };
     let shape = run.set_goals().await?;
     if let Some(same) =
         before.filter(|it| run.goals.is_empty() && it.revocations == trust.to_file())
     {
         return Ok(same);
     }
-    while let Some((_, goal)) = run.goals.pop_first() {
-        run.copy(goal).await?;
+    if let Err(error) = run.write_files().await {
+        // No sweep deletes them while all runs fail, and each further run would add as many.
+        if let Err(kept) = written.take().iter().try_for_each(|name| backup.store.delete(name)) {
+            tracing::debug!("the files of a failed run stay until a later sweep: {kept}");
+        }
+        return Err(error);
     }
     let Run { tips, mut files, .. } = run;
-    for (&chain, files) in &mut files {
-        FileWriter { backup, chain, generation, file_bytes: FILE_BYTES }
-            .merge(&mut files.listed)?;
-        files.swept_through = files.swept_through.max(swept.get(&chain).copied().unwrap_or(0));
+    for (chain, files) in &mut files {
+        files.swept_through = files.swept_through.max(swept.get(chain).copied().unwrap_or(0));
     }
     let revocations = trust.to_file();
     let manifest = Manifest { cluster, tips, shape, revocations, generation, files };
@@ -121,7 +127,21 @@ pub(super) async fn has_all_blocks(
     Ok(true)
 }
 
-impl Run<'_, '_> {
+impl<'a> Run<'a, '_> {
+    async fn write_files(&mut self) -> Result<(), BackupError> {
+        while let Some((_, goal)) = self.goals.pop_first() {
+            self.copy(goal).await?;
+        }
+        let writers: Vec<_> = self.files.keys().map(|chain| self.writer(*chain)).collect();
+        let mut chains = writers.iter().zip(self.files.values_mut());
+        chains.try_for_each(|(writer, files)| writer.merge(&mut files.listed))
+    }
+
+    const fn writer(&self, chain: ChainId) -> FileWriter<'a> {
+        let Self { backup, generation, written, .. } = *self;
+        FileWriter { backup, chain, generation, file_bytes: FILE_BYTES, written }
+    }
+
     /// Returns the proof of the added chains.
     async fn set_goals(&mut self) -> Result<Option<ShapeProof>, BackupError> {
         let (first, hf_chain) = (self.genesis.clone(), self.genesis.hf_chain());
@@ -193,9 +213,7 @@ impl Run<'_, '_> {
             None => Ledger::genesis(&self.genesis, chain).map_err(invalid(chain))?.header().clone(),
         };
         let mut next: (BlockHeight, Hash) = (goal.header.height, rules.hash(&goal.header));
-        let (backup, generation) = (self.backup, self.generation);
-        let writer = FileWriter { backup, chain, generation, file_bytes: FILE_BYTES };
-        let (mut file, mut bytes, mut written) = (Vec::new(), 0, Vec::new());
+        let (mut file, mut bytes, mut added) = (Vec::new(), 0, Vec::new());
         while next.0 >= lowest {
             for block in self.nodes.blocks(&rules, next, lowest).await? {
                 self.follow_deliveries(&block)?;
@@ -208,11 +226,11 @@ impl Run<'_, '_> {
             }
             if bytes >= FILE_BYTES || next.0 < lowest {
                 file.reverse();
-                written.push(writer.add(&std::mem::take(&mut file))?);
+                added.push(self.writer(chain).add(&std::mem::take(&mut file))?);
                 bytes = 0;
             }
         }
-        self.files.entry(chain).or_default().listed.extend(written.into_iter().rev());
+        self.files.entry(chain).or_default().listed.extend(added.into_iter().rev());
         Ok(())
     }
 

@@ -301,7 +301,7 @@ pub fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     panic!("waited {PATIENCE:?} and still not: {what}");
 }
 
-fn seed(validator: u16) -> [u8; 32] {
+pub fn seed(validator: u16) -> [u8; 32] {
     let mut seed = [1; 32];
     seed[..2].copy_from_slice(&validator.to_le_bytes());
     seed

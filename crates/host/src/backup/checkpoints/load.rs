@@ -1,8 +1,8 @@
 //! Loads a checkpoint, and believes nothing in it:
-//! - The backup's later blocks must continue its header.
-//! - Its pages must have that header's state root.
+//! - Its pages must have its header's state root.
 //! - A quorum must have signed the header, of validators that follow from those of the genesis.
 //! - No restore that the state knows may have lost the header.
+//! - The backup's later blocks must continue the header.
 //! - Each sealed page must have the hash that the state has for it.
 
 use std::collections::BTreeMap;
@@ -106,9 +106,6 @@ fn load_state(source: &ChainSource<'_>, head: &Head) -> Result<Ledger, BackupErr
     if !header.has_state_root() {
         return Err(invalid(chain)("its header has no state root"));
     }
-    if source.hash_at(header.height)? != header.hash(&source.manifest.cluster) {
-        return Err(invalid(chain)("the backup's blocks do not continue it"));
-    }
     let mut pages = Vec::new();
     for name in &head.state {
         source.check_running()?;
@@ -120,6 +117,9 @@ fn load_state(source: &ChainSource<'_>, head: &Head) -> Result<Ledger, BackupErr
     let signed = source.rules_of(&ledger)?.check_certificate(header, &head.certificate);
     signed.map_err(|error| invalid(chain)(format!("certificate: {error}")))?;
     ledger.epochs().check(header).map_err(invalid(chain))?;
+    if source.hash_at(header.height)? != header.hash(&source.manifest.cluster) {
+        return Err(invalid(chain)("the backup's blocks do not continue it"));
+    }
     Ok(ledger)
 }
 

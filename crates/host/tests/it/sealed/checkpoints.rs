@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use tributary_chain::certificate::Vote;
-use tributary_chain::{Body, Certificate};
-use tributary_host::backup::{self, Backup, BackupError, Replayed, Start};
+use tributary_chain::{Body, Certificate, Header};
+use tributary_host::backup::{self, Backup, Replayed, Start};
 use tributary_ledger::Ledger;
 use tributary_objects::EncryptionKey;
 use tributary_replica::store::CheckpointStore as _;
@@ -16,7 +16,7 @@ use tributary_transport::Role;
 use tributary_types::{Encode as _, SigningKey};
 
 use super::Scene;
-use crate::cluster::{CHAIN, eventually};
+use crate::cluster::{CHAIN, eventually, seed};
 
 const MARK: &[u8] = b"tributary backup 2\n";
 const OLDER: &str = "checkpoints/chain-1/heads/1";
@@ -97,6 +97,15 @@ impl Vault {
         let mut value = self.json(name);
         change(&mut value);
         self.write(name, value.to_string().as_bytes());
+    }
+
+    /// Makes this the header of the newer checkpoint.
+    fn sign(&self, header: &Header, key: &SigningKey) {
+        let hash = header.hash(&self.scene.cluster.genesis.hash());
+        let certificate = Certificate::new(vec![Vote::sign(0, key, &hash)]);
+        self.edit(NEWER, |head| {
+            (head["header"], head["certificate"]) = (json!(header), json!(certificate))
+        });
     }
 
     fn files_of(&self, head: &str) -> Vec<String> {
@@ -195,9 +204,12 @@ fn a_damaged_checkpoint_is_named_and_an_older_one_or_the_genesis_takes_its_place
         let replace = || vault.edit(NEWER, |head| head[field] = value);
         vault.check_damage(NEWER, replace, older, reason);
     }
-    let of_other_history =
-        || vault.edit(NEWER, |head| head["header"]["parent"] = old["header"]["parent"].clone());
-    vault.check_damage(NEWER, of_other_history, older, "do not continue it");
+    // As a block that a restore has lost.
+    let mut lost: Header = serde_json::from_value(vault.json(NEWER)["header"].clone()).unwrap();
+    lost.parent = lost.state_root;
+    let lost = || vault.sign(&lost, &SigningKey::from_seed(seed(0)));
+    vault.check_damage(NEWER, lost, older, "do not continue it");
+    vault.check_damage(NEWER, || forge_validators(&vault), older, "validator");
 
     // A restore does not need these files, but a verification misses them.
     for name in [OLDER, &vault.files_of(OLDER)[0], "chain-1/0/1"] {
@@ -211,26 +223,15 @@ fn a_damaged_checkpoint_is_named_and_an_older_one_or_the_genesis_takes_its_place
     backup::verify(&vault.backup, &vault.scene.cluster.genesis).unwrap();
 }
 
-#[test]
-fn a_state_that_names_its_own_validators_is_refused() {
-    let vault = Vault::new();
-    let (genesis, forger) = (&vault.scene.cluster.genesis, SigningKey::from_seed([77; 32]));
-    let mut forged = genesis.clone();
+/// The newer checkpoint gets a state that names its own validator, which has signed it.
+fn forge_validators(vault: &Vault) {
+    let (mut forged, forger) =
+        (vault.scene.cluster.genesis.clone(), SigningKey::from_seed([77; 32]));
     forged.chains.iter_mut().find(|it| it.id == CHAIN).unwrap().validators = vec![forger.public()];
-    let mut ledger = Ledger::genesis(&forged, CHAIN).unwrap();
-    let body = Body::default();
+    let (mut ledger, body) = (Ledger::genesis(&forged, CHAIN).unwrap(), Body::default());
     let header = ledger.execute(&body, Body::root_of_bytes(&body.to_bytes())).header;
-    let certificate = Certificate::new(vec![Vote::sign(0, &forger, &header.hash(&genesis.hash()))]);
-    certificate.verify(&genesis.hash(), &header, ledger.validator_set()).unwrap();
-    let state = &vault.files_of(NEWER)[0];
-    vault.write(state, &ledger.all_pages().iter().flat_map(|it| it.to_bytes()).collect::<Vec<_>>());
-    let tip = json!({ "header": header, "certificate": certificate });
-    vault.edit("manifest", |manifest| manifest["tips"]["1"] = tip.clone());
-    vault.edit(NEWER, |head| {
-        (head["header"], head["certificate"]) = (tip["header"].clone(), tip["certificate"].clone());
-        (head["state"], head["sealed"]) = (json!([state]), json!([]));
-    });
-    // With that checkpoint there would be nothing to execute, and so nothing to fail.
-    let error = backup::checkpoint(&vault.backup, genesis).unwrap_err();
-    assert!(matches!(error, BackupError::Invalid { chain: CHAIN, .. }), "{error}");
+    let pages: Vec<_> = ledger.all_pages().iter().flat_map(|it| it.to_bytes()).collect();
+    vault.write("forged", &pages);
+    vault.sign(&header, &forger);
+    vault.edit(NEWER, |head| (head["state"], head["sealed"]) = (json!(["forged"]), json!([])));
 }
