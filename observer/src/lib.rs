@@ -2,9 +2,10 @@
 //! answers reads, so that reports need not load the validators.
 //!
 //! `tributary_host::observer` does that work. This crate has its settings ([`config`]), its metrics
-//! ([`metric`]) and its program ([`program`]).
+//! ([`metric`]) and its program ([`program`]), and [feeds](feed) the warehouse.
 
 pub mod config;
+pub mod feed;
 pub mod metric;
 pub mod program;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::load_genesis;
 use tributary_host::observer::{Running, Setup};
+use tributary_objects::ObjectStore;
 use tributary_service::args::exit;
 use tributary_service::observe::Observer as Probes;
 use tributary_service::shutdown::stop_signal;
@@ -16,7 +17,7 @@ use tributary_service::{
 };
 use tributary_transport::{Credentials, Role, UnixSockets};
 
-use crate::{ObserverConfig, metric};
+use crate::{ObserverConfig, feed, metric};
 
 /// How long the other threads may take to end after one has failed.
 const STOP_WAIT: Duration = Duration::from_secs(20);
@@ -39,11 +40,12 @@ fn run(arguments: &ServiceArgs) -> Result<()> {
         Role::Auditor => read_files(&config, credentials)?,
         _ => bail!("the certificate is of {identity}, but an observer needs an auditor's"),
     };
+    let store = config.warehouse.as_ref().map(ObjectStore::open).transpose()?;
     if arguments.check {
         return Ok(());
     }
     settings::log_effective(&config);
-    runtime::builder().build()?.block_on(serve(&config, setup, http))
+    runtime::builder().build()?.block_on(serve(&config, setup, http, store))
 }
 
 /// Also returns the address for probes and metrics.
@@ -71,7 +73,12 @@ fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setu
     Ok((setup, http))
 }
 
-async fn serve(config: &ObserverConfig, setup: Setup, http: SocketAddr) -> Result<()> {
+async fn serve(
+    config: &ObserverConfig,
+    setup: Setup,
+    http: SocketAddr,
+    store: Option<ObjectStore>,
+) -> Result<()> {
     let metrics = telemetry::install_metrics()?;
     telemetry::describe_metrics(metric::HELP);
     let probes = Probes::bind(http).await?.named("observer", &config.name);
@@ -92,6 +99,12 @@ async fn serve(config: &ObserverConfig, setup: Setup, http: SocketAddr) -> Resul
     supervisor.task("http", probes.serve(Arc::new(move || observed.missing()), Some(metrics)));
     let record = metric::record(running.observed());
     supervisor.task("metrics", async { Err::<(), _>(record.await) });
+    if let Some(store) = store {
+        telemetry::describe_metrics(feed::metric::HELP);
+        let (observed, interval) =
+            (running.observed(), Duration::from_millis(config.warehouse_commit_ms));
+        supervisor.thread("warehouse", move || feed::run(&observed, &store, interval))?;
+    }
     tokio::select! {
         signal = stop_signal() => {
             tracing::info!(signal = signal?, "stopping");
