@@ -16,6 +16,7 @@
 //! | [`removal`] | removes packed blocks from the node |
 //! | [`background`] | the thread that does both |
 //! | [`reading`] | the archive with the packs under it |
+//! | [`id_times`] | tells which frames may have an id |
 //! | [`adoption`] | takes the store's packs in place of blocks that the node lacks |
 
 mod adoption;
@@ -23,6 +24,7 @@ mod background;
 mod cache;
 mod error;
 mod format;
+mod id_times;
 mod measure;
 mod names;
 mod packing;

@@ -8,7 +8,7 @@
 //! - Blocks are written without sync. Blocks that a crash loses are executed again from checkpoint
 //!   and log.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -229,4 +229,18 @@ pub trait BlockStore: Send + Sync {
         chain: ChainId,
         within: RangeInclusive<BlockHeight>,
     ) -> Result<Option<RangeInclusive<BlockHeight>>, StorageFault>;
+
+    /// Ascending runs of blocks, at about these heights, that are known to have no id of this time. It
+    /// reads no block, and need not know of any.
+    ///
+    /// # Errors
+    /// [`StorageFault`].
+    fn runs_without_id(
+        &self,
+        _chain: ChainId,
+        _within: Range<BlockHeight>,
+        _time: TimeMs,
+    ) -> Result<Vec<RangeInclusive<BlockHeight>>, StorageFault> {
+        Ok(Vec::new())
+    }
 }

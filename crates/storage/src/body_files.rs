@@ -72,6 +72,8 @@ struct ChainFiles {
     synced_bodies: SyncedBodies,
     /// The file with number [`SyncedBodies::next`].
     open: Option<FileWriter>,
+    /// The highest block that this process has put into a file.
+    appended: BlockHeight,
 }
 
 impl BodyFiles {
@@ -89,7 +91,7 @@ impl BodyFiles {
     pub(crate) fn finished(&self) -> Result<Vec<(ChainId, u64, PathBuf)>, StorageFault> {
         let mut finished = Vec::new();
         for chain in self.chains()? {
-            let next = self.current(chain);
+            let next = self.lock().get(&chain).map_or(0, |files| files.synced_bodies.next);
             let numbers = numbers_in(&self.of_chain(chain))?.into_iter().filter(|it| *it < next);
             finished.extend(numbers.map(|sequence| (chain, sequence, self.path(chain, sequence))));
         }
@@ -97,9 +99,12 @@ impl BodyFiles {
         Ok(finished)
     }
 
-    /// The number of the file to which a chain's blocks go now.
-    pub(crate) fn current(&self, chain: ChainId) -> u64 {
-        self.lock().get(&chain).map_or(0, |files| files.synced_bodies.next)
+    /// The lowest file that may have a block above `height` whose place is not in the database yet. A
+    /// checkpoint can finish a file between the two writes.
+    pub(crate) fn first_unsettled(&self, chain: ChainId, height: BlockHeight) -> u64 {
+        self.lock().get(&chain).map_or(0, |files| {
+            files.synced_bodies.next.saturating_sub((files.appended > height).into())
+        })
     }
 
     /// Deletes a chain's files with a number below `end`, also those that have moved to another disk.
@@ -122,9 +127,9 @@ impl BodyFiles {
             let next = synced_bodies.get(&chain).map_or(0, |synced_bodies| synced_bodies.next);
             remove_from(&self.of_chain(chain), next)?;
         }
-        let chains = synced_bodies
-            .into_iter()
-            .map(|(chain, synced_bodies)| (chain, ChainFiles { synced_bodies, open: None }));
+        let chains = synced_bodies.into_iter().map(|(chain, synced_bodies)| {
+            (chain, ChainFiles { synced_bodies, ..ChainFiles::default() })
+        });
         *self.lock() = chains.collect();
         Ok(())
     }
@@ -147,6 +152,7 @@ impl BodyFiles {
             if is_small || block.header.height <= files.synced_bodies.height {
                 return Ok(None);
             }
+            files.appended = files.appended.max(block.header.height);
             self.append_one(chain, files, block).map(Some)
         });
         let places = places.collect::<Result<_, _>>()?;

@@ -1,7 +1,8 @@
 //! Which packs of old blocks a node knows to be in its store, in a RocksDB of its own.
 //!
 //! ```text
-//! database/packs/    chain → the height up to which no pack is lacking; chain, last height → a pack
+//! database/packs/    chain → the height up to which no pack is lacking;
+//!                    chain, last height → a pack, and the times of its ids
 //! ```
 //!
 //! Every write is synced. Packs of one chain never overlap. Programs of earlier releases do not look
@@ -48,6 +49,9 @@ canonical!(PackId {
     hash: Hash,
 });
 
+/// A pack, and what [`PackIndex::set_id_times`] has stored.
+type Entry = (PackId, Vec<u8>);
+
 /// The packs of all chains of a process.
 pub struct PackIndex {
     path: PathBuf,
@@ -88,7 +92,8 @@ impl PackIndex {
         entries.seek(height_key(chain, height));
         entries.status().map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
         let found = entries.item().filter(|(key, _)| key.starts_with(&chain_start(chain)));
-        found.map(|(key, stored)| self.decode(key, stored)).transpose()
+        let found = found.map(|(key, stored)| self.decode::<Entry>(key, stored)).transpose()?;
+        Ok(found.map(|(pack, _)| pack))
     }
 
     /// The pack with the block at `height`.
@@ -126,8 +131,25 @@ impl PackIndex {
         let _recording = self.recording.lock().unwrap_or_else(PoisonError::into_inner);
         match self.first_from(pack.chain, pack.first)? {
             Some(known) if known.first <= pack.last => Ok(known == *pack),
-            _ => self.put(&height_key(pack.chain, pack.last), pack).map(|()| true),
+            _ => self.set_id_times(pack, Vec::new()).map(|()| true),
         }
+    }
+
+    /// Stores the times in the ids of a recorded pack, in the caller's encoding.
+    ///
+    /// # Errors
+    /// [`StorageFault`].
+    pub fn set_id_times(&self, pack: &PackId, times: Vec<u8>) -> Result<(), StorageFault> {
+        self.put(&height_key(pack.chain, pack.last), &(*pack, times))
+    }
+
+    /// Empty if none were stored.
+    ///
+    /// # Errors
+    /// [`StorageFault`].
+    pub fn id_times(&self, pack: &PackId) -> Result<Vec<u8>, StorageFault> {
+        let found = self.get::<Entry>(&height_key(pack.chain, pack.last))?;
+        Ok(found.map(|(_, times)| times).unwrap_or_default())
     }
 
     /// The height up to which all blocks are in packs, as of the last [`PackIndex::advance`].
@@ -135,10 +157,7 @@ impl PackIndex {
     /// # Errors
     /// [`StorageFault`].
     pub fn packed(&self, chain: ChainId) -> Result<BlockHeight, StorageFault> {
-        let key = chain_start(chain);
-        let found = self.rocksdb.get_pinned(key);
-        let found = found.map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
-        found.map_or(Ok(BlockHeight::new(0)), |stored| self.decode(&key, &stored))
+        Ok(self.get(&chain_start(chain))?.unwrap_or_default())
     }
 
     /// Moves [`PackIndex::packed`] past some of the packs that continue it, and returns it.
@@ -156,6 +175,12 @@ impl PackIndex {
             self.put(&chain_start(chain), &packed)?;
         }
         Ok(packed)
+    }
+
+    fn get<T: Decode>(&self, key: &[u8]) -> Result<Option<T>, StorageFault> {
+        let found = self.rocksdb.get_pinned(key);
+        let found = found.map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
+        found.map(|stored| self.decode(key, &stored)).transpose()
     }
 
     fn put(&self, key: &[u8], value: &impl Encode) -> Result<(), StorageFault> {

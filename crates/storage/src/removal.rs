@@ -72,8 +72,7 @@ impl Database {
         chain: ChainId,
         removed: BlockHeight,
     ) -> Result<u64, StorageFault> {
-        // A block can be in the file that was finished last, while its place is not written yet.
-        let (mut lowest, mut seen) = (self.bodies().current(chain).saturating_sub(1), 0);
+        let (mut lowest, mut seen) = (self.bodies().first_unsettled(chain, removed), 0);
         let start = height_key(chain, removed.next());
         self.scan(Family::Places, chain, &start, Direction::Forward, |key, bytes| {
             let place: BodyPlace = decode_exact(bytes)

@@ -86,8 +86,18 @@ impl BlockReader {
 
     /// The heights in `within` whose blocks may have an outcome of `id`, ascending. No block is
     /// read for this.
-    pub fn candidates(&self, within: Range<BlockHeight>, id: &PaymentId) -> Vec<BlockHeight> {
-        lock(&self.id_times).candidates(within, id)
+    pub fn candidates(
+        &self,
+        within: Range<BlockHeight>,
+        id: &PaymentId,
+    ) -> Result<Vec<BlockHeight>, StorageFault> {
+        let without = self.store.runs_without_id(self.chain, within.clone(), id.time())?;
+        let mut heights = lock(&self.id_times).candidates(within, id);
+        heights.retain(|height| {
+            let run = without.get(without.partition_point(|run| run.end() < height));
+            !run.is_some_and(|run| run.contains(height))
+        });
+        Ok(heights)
     }
 
     /// The decoded block at a height; `None` if this replica lacks it. A replica that a snapshot

@@ -71,19 +71,28 @@ impl IdSpan {
 }
 
 impl IdTimes {
-    const NONE: Self = Self { spans: [IdSpan::EMPTY; SPANS_MAX] };
+    pub const NONE: Self = Self { spans: [IdSpan::EMPTY; SPANS_MAX] };
 
     /// The times of a decoded block.
     #[must_use]
     pub fn of(block: &Block) -> Self {
         let mut times = Self::NONE;
+        times.add_block(block);
+        times
+    }
+
+    pub fn add_block(&mut self, block: &Block) {
         for (subject, _) in block.outcomes.iter(&block.body) {
             match subject {
-                Subject::Payment(record) => times.add(record.id_bytes()),
-                Subject::Operation(operation) => times.add(&operation.id.to_be_bytes()),
+                Subject::Payment(record) => self.add(record.id_bytes()),
+                Subject::Operation(operation) => self.add(&operation.id.to_be_bytes()),
             }
         }
-        times
+    }
+
+    /// The oldest and the newest time of each span.
+    pub fn spans(&self) -> impl Iterator<Item = (TimeMs, TimeMs)> {
+        self.spans.iter().filter(|span| !span.is_empty()).map(|span| (span.oldest, span.newest))
     }
 
     /// The times of a block that was just executed. This runs for every payment, so it reads the

@@ -109,7 +109,7 @@ impl<'a> Search<'a> {
         self.require_before(low, window_start)?;
         let middle = from(time)?.unwrap_or(last.next());
         let end = from(time.plus_ms(window.back_ms.saturating_add(1)))?;
-        let mut candidates = self.reader.candidates(low..end.unwrap_or(last.next()), &self.id);
+        let mut candidates = self.reader.candidates(low..end.unwrap_or(last.next()), &self.id)?;
         candidates.sort_unstable_by_key(|height| height.get().abs_diff(middle.get()));
         let mut arrived = None;
         for height in candidates {
@@ -129,7 +129,7 @@ impl<'a> Search<'a> {
         let mut next = pending.position.height();
         while next <= last {
             let end = BlockHeight::new(next.get().saturating_add(CANDIDATES_MAX)).min(last.next());
-            for height in self.reader.candidates(next..end, &self.id) {
+            for height in self.reader.candidates(next..end, &self.id)? {
                 if let Some(hit) = self.look(height)?.into_iter().find(decides) {
                     return Ok(Some(hit));
                 }

@@ -8,18 +8,22 @@ use tributary_storage::PackId;
 use tributary_types::{BlockHeight, ChainId, Hash};
 
 use super::format::{Frame, Outline};
+use super::id_times::SeenFrames;
 use super::lock;
 
 /// Bytes of blocks.
 const FRAMES_BYTES_MAX: u64 = 32 << 20;
 /// One has about 5 KB.
 const OUTLINES_MAX: u64 = 512;
+/// Packs whose frames are being noted.
+const SEEN_PACKS_MAX: u64 = 128;
 const LISTINGS_MAX: u64 = 32;
 
 pub struct Caches {
     /// By the hash in the pack's name, and the last height.
     pub frames: Cache<(Hash, BlockHeight), Frame>,
     pub outlines: Cache<PackId, Outline>,
+    pub seen_frames: Cache<PackId, SeenFrames>,
     /// By folder, with the time of the listing. These are only names, and not verified.
     pub listings: Cache<(ChainId, u64), (Instant, Vec<PackId>)>,
 }
@@ -36,6 +40,7 @@ impl Default for Caches {
         Self {
             frames: Cache::new(FRAMES_BYTES_MAX),
             outlines: Cache::new(OUTLINES_MAX),
+            seen_frames: Cache::new(SEEN_PACKS_MAX),
             listings: Cache::new(LISTINGS_MAX),
         }
     }

@@ -21,6 +21,7 @@ use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{BlockHeight, Hash, TimeMs, canonical};
 use tributary_wire::node::ArchivedBlock;
 
+use super::id_times::FrameIds;
 use super::{HOUR_MS, PacksError, names};
 use crate::archive::frame;
 use crate::archive::verify::ChainRules;
@@ -68,6 +69,13 @@ pub struct FramePlace {
 
 /// Verified blocks, ascending. Their certificates are not verified.
 pub type Frame = Vec<(StoredBlock, Option<Certificate>)>;
+
+/// What a whole pack tells.
+pub struct Verified {
+    /// Ascending.
+    pub certified: Vec<BlockHeight>,
+    pub ids: Vec<FrameIds>,
+}
 
 /// Where the bytes of packs come from.
 pub trait Source {
@@ -219,22 +227,24 @@ impl PackReader<'_> {
         checked.map_err(|error| self.damaged(format!("block {}: {error}", header.height)))
     }
 
-    /// Checks every block and certificate. Returns the certified heights, ascending.
-    pub fn verify(&self) -> Result<Vec<BlockHeight>, PacksError> {
+    /// Checks every block and certificate.
+    pub fn verify(&self) -> Result<Verified, PacksError> {
         let (name, Outline { frames, .. }) = (self.name(), self.outline()?);
         let (start, end) = (frames[0].bytes.start, frames[frames.len() - 1].bytes.end);
         let (place, bytes) = (self.source.place_of(&name), self.source.read(&name, start..end)?);
         let source = &InMemory { place, start, bytes };
         let whole = PackReader { rules: Arc::clone(&self.rules), source, ..*self };
-        let mut certified = Vec::new();
+        let (mut certified, mut ids) = (Vec::new(), Vec::new());
         for place in &frames {
-            for (block, certificate) in whole.frame(place)? {
+            let frame = whole.frame(place)?;
+            ids.push(FrameIds::of(&self.pack, &frame)?);
+            for (block, certificate) in frame {
                 let Some(certificate) = certificate else { continue };
                 self.check_certificate(&block.header, &certificate)?;
                 certified.push(block.header.height);
             }
         }
-        Ok(certified)
+        Ok(Verified { certified, ids })
     }
 
     pub fn damaged(&self, reason: impl ToString) -> PacksError {

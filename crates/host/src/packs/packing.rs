@@ -11,7 +11,8 @@ use tributary_replica::store::{BlockStore as _, StorageFault, StoredBlock};
 use tributary_storage::PackId;
 use tributary_types::{BlockHeight, ChainId};
 
-use super::format::{self, InMemory, PACK_BLOCKS_MAX, PackWriter, Source as _};
+use super::format::{self, InMemory, PACK_BLOCKS_MAX, PackWriter, Source as _, Verified};
+use super::id_times::FrameIds;
 use super::{HOUR_MS, PackedChain, Packs, PacksError, measure, names};
 
 /// Most blocks without a certificate in a row. Two such runs, in neighbouring packs, leave a proof in reach.
@@ -43,13 +44,15 @@ impl Packs {
         }
         let stored = self.extend(chain, draft, recorded).and_then(|last| {
             let pack = last.map(|last| self.pack_id(chain, draft.first, last)).transpose()?;
-            pack.map(|pack| self.store(&pack).map(|()| pack)).transpose()
+            pack.map(|pack| self.store(&pack).map(|ids| (pack, ids))).transpose()
         });
         match stored {
             Ok(None) => Ok(false),
-            Ok(Some(pack)) => {
+            Ok(Some((pack, ids))) => {
                 // If a pack with other bounds was adopted meanwhile, the next draft ends before it.
-                self.index.record(&pack)?;
+                if self.index.record(&pack)? {
+                    self.keep_ids(&pack, &ids)?;
+                }
                 *draft = Draft::default();
                 Ok(true)
             }
@@ -65,7 +68,7 @@ impl Packs {
     }
 
     /// Uploads a pack unless the store has it. Then reads it from there, and verifies all of it.
-    pub(super) fn store(&self, pack: &PackId) -> Result<(), PacksError> {
+    pub(super) fn store(&self, pack: &PackId) -> Result<Vec<FrameIds>, PacksError> {
         let name = names::of(&self.cluster, pack);
         if self.remote.size(&name)?.is_none() {
             self.check_store()?;
@@ -75,13 +78,14 @@ impl Packs {
             self.remote.put_new(&name, made.bytes)?;
         }
         let reader = self.reader(pack, &self.remote);
-        let uncertified = longest_uncertified(pack, &reader.verify()?);
+        let Verified { certified, ids } = reader.verify()?;
+        let uncertified = longest_uncertified(pack, &certified);
         if uncertified > UNCERTIFIED_BLOCKS_MAX
             && uncertified > longest_uncertified(pack, &self.certified_here(pack)?)
         {
             return Err(reader.damaged(format!("{uncertified} blocks in a row lack a certificate")));
         }
-        Ok(())
+        Ok(ids)
     }
 
     /// Makes sure that this is the store of the recorded packs, and that its users have this key.

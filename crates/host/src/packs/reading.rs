@@ -3,7 +3,7 @@
 //! A pack is recorded before its blocks are removed. So a read that looks at the disk first and at the
 //! index afterwards finds each block, whatever is removed meanwhile.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -53,6 +53,7 @@ impl Packs {
             return Ok(frame);
         }
         let frame = reader.frame(place)?;
+        self.note_ids((pack, &outline), place, &frame)?;
         if let Some(seconds) = self.read_outage.ends(Instant::now()) {
             tracing::info!("old blocks are read again after {seconds} s");
         }
@@ -201,6 +202,15 @@ impl BlockStore for Packs {
             }
         }
         Ok(None)
+    }
+
+    fn runs_without_id(
+        &self,
+        chain: ChainId,
+        within: Range<BlockHeight>,
+        time: TimeMs,
+    ) -> Result<Vec<RangeInclusive<BlockHeight>>, StorageFault> {
+        self.frames_without(chain, within, time)
     }
 }
 

@@ -15,10 +15,12 @@ use super::{PacksError, lock, measure};
 use crate::stop::{Stop, StopState};
 
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// After a call that took at least this long to fail, …
+/// After a call that took at least this long to fail, all calls fail at once for as long as it took.
 const SLOW_FAILURE: Duration = Duration::from_secs(2);
-/// … all calls fail at once for this long.
-const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+/// A bucket gives up earlier by itself. A directory on a network's file system may never answer.
+const CALL_WAIT: Duration = Duration::from_secs(150);
+/// Calls that run, including those that were given up.
+const CALLS_MAX: usize = 256;
 
 thread_local! {
     static DOWNLOADS: Cell<Downloads> = const { Cell::new(Downloads::Freely) };
@@ -56,12 +58,15 @@ impl Downloads {
 pub struct Remote {
     objects: ObjectStore,
     stop: Arc<Stop>,
+    /// Each running call has a clone.
+    calls: Arc<()>,
+    /// With the time until which it is repeated.
     slow_failure: Mutex<Option<(Instant, ObjectError)>>,
 }
 
 impl Remote {
     pub fn new(objects: ObjectStore, stop: Arc<Stop>) -> Self {
-        Self { objects, stop, slow_failure: Mutex::default() }
+        Self { objects, stop, calls: Arc::default(), slow_failure: Mutex::default() }
     }
 
     pub fn size(&self, name: &str) -> Result<Option<u64>, PacksError> {
@@ -81,7 +86,7 @@ impl Remote {
         Ok(self.call(folder, ObjectStore::list)?.into_iter().map(|it| it.name).collect())
     }
 
-    /// Runs the call on a thread of its own, which is left behind if the process stops.
+    /// Runs the call on a thread of its own, which is left behind if it hangs or the process stops.
     fn call<T: Send + 'static>(
         &self,
         name: &str,
@@ -90,28 +95,38 @@ impl Remote {
         if DOWNLOADS.get() == Downloads::Never {
             return Err(PacksError::NotDownloaded);
         }
-        if let Some((at, error)) = &*lock(&self.slow_failure)
-            && at.elapsed() < FAILURE_PAUSE
+        if let Some((until, error)) = &*lock(&self.slow_failure)
+            && Instant::now() < *until
         {
             return Err(error.clone().into());
         }
         let failed = |reason: String| ObjectError { place: self.place_of(name), reason };
+        let running = Arc::clone(&self.calls);
+        if Arc::strong_count(&running) > CALLS_MAX {
+            return Err(failed(format!("{CALLS_MAX} calls have not returned")).into());
+        }
         let (objects, name, began) = (self.objects.clone(), name.to_owned(), Instant::now());
         let (sender, receiver) = bounded(1);
-        let run = move || sender.send(call(&objects, &name)).is_ok();
+        let run = move || {
+            let _running = running;
+            sender.send(call(&objects, &name)).is_ok()
+        };
         let spawned = thread::Builder::new().name("store-call".to_owned()).spawn(run);
         spawned.map_err(|error| failed(error.to_string()))?;
         let error = loop {
             match receiver.recv_timeout(STOP_CHECK_INTERVAL) {
                 Ok(Ok(found)) => return Ok(found),
                 Ok(Err(error)) => break error,
+                Err(RecvTimeoutError::Timeout) if began.elapsed() >= CALL_WAIT => {
+                    break failed(format!("no answer in {} s", CALL_WAIT.as_secs()));
+                }
                 Err(RecvTimeoutError::Timeout) if self.stop.state() == StopState::Running => {}
                 Err(RecvTimeoutError::Timeout) => return Err(PacksError::Stopping),
                 Err(RecvTimeoutError::Disconnected) => break failed("its thread has ended".into()),
             }
         };
         if began.elapsed() >= SLOW_FAILURE {
-            *lock(&self.slow_failure) = Some((Instant::now(), error.clone()));
+            *lock(&self.slow_failure) = Some((Instant::now() + began.elapsed(), error.clone()));
         }
         Err(error.into())
     }

@@ -8,6 +8,7 @@ mod commits;
 mod disk_full;
 mod old_data;
 mod owners;
+mod packs;
 mod payments;
 mod reads;
 mod receipts;

@@ -58,7 +58,7 @@ fn a_file_goes_with_its_last_block_and_the_format_changes_with_the_first() {
     let refused = database.remove_blocks(chain(1), height(BLOCKS)).unwrap_err().to_string();
     assert!(refused.ends_with("its checkpoint is at 40"), "{refused}");
     assert_eq!(format(), "3\n");
-    for (last, files_left) in [(8, 4), (9, 3), (25, 2), (25, 2), (39, 1)] {
+    for (last, files_left) in [(8, 4), (9, 3), (25, 2), (25, 2), (38, 1), (39, 0)] {
         database.remove_blocks(chain(1), height(last)).unwrap();
         assert_eq!(files(&directory.path().join("bodies/1")).len(), files_left, "{last}");
         check(&database, 1, last + 1);

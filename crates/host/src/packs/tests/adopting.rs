@@ -6,6 +6,7 @@ use tributary_chain::epoch::ShortId;
 
 use super::*;
 use crate::archive::backfill::{Backfill, BackfillContext, BlockSource};
+use crate::archive::verify::samples::id;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const EPOCH: [u8; 8] = *b"an epoch";
@@ -72,6 +73,23 @@ async fn a_new_node_fetches_only_what_its_retention_keeps() {
 
     let keeper = Node::new(store.path(), None);
     assert_eq!(join(&keeper, &blocks).await, Vec::from_iter(1..=66));
+}
+
+#[tokio::test]
+async fn a_search_skips_the_frames_whose_ids_this_node_has_seen() {
+    let (store, blocks) = (tempfile::tempdir().unwrap(), chain(66));
+    let candidates = |node: &Node| {
+        let found = Downloads::Never.during(|| node.reader().candidates(at(5)..at(31), &id(17)));
+        found.unwrap().into_iter().map(BlockHeight::get).collect::<Vec<_>>()
+    };
+    assert_eq!(candidates(&Node::after(store.path(), &blocks)), [17]);
+    let node = Node::new(store.path(), Some(KEEP_MS));
+    join(&node, &blocks).await;
+    assert_eq!(candidates(&node), Vec::from_iter(5..31));
+    for height in 1..30 {
+        node.reader().stored(at(height)).unwrap();
+    }
+    assert_eq!(candidates(&node), Vec::from_iter([17].into_iter().chain(21..31)));
 }
 
 #[tokio::test]

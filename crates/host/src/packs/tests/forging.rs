@@ -33,7 +33,7 @@ fn write(pack: &PackId, blocks: &[ArchivedBlock]) -> Bytes {
 fn verify(pack: &PackId, bytes: Bytes, key: &EncryptionKey) -> Result<Vec<BlockHeight>, String> {
     let source = &InMemory { place: "here".to_owned(), start: 0, bytes };
     let reader = PackReader { rules: Arc::new(rules()), key, pack: *pack, source };
-    reader.verify().map_err(|error| error.to_string())
+    reader.verify().map(|it| it.certified).map_err(|error| error.to_string())
 }
 
 #[test]
