@@ -49,7 +49,7 @@ pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
     let client = match Client::connect(ClientConfig { deadline: wait, ..config }).await {
         Err(error @ ConnectError::Ask(AskError::Unreachable { .. })) => {
             if let Some(name) = observer {
-                return Err(error).context(format!("the observer {name} does not answer"));
+                return Err(error).context(format!("{name} is down, out of reach or not ready"));
             }
             let advice = directory::advice_if_down(root);
             return Err(error).context(format!("the cluster is down or out of reach ({advice})"));

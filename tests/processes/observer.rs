@@ -127,6 +127,11 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     }
     assert_eq!(proved_balance(&cluster, "c1", LIMIT).as_deref(), Ok("700"));
     cluster.says("--observer pay c1 m1 1.00", 1, &["an observer only answers reads"]);
+    cluster.says(
+        "--observer withdrawals create --merchant m1 1.00 --key w1",
+        1,
+        &["not an observer"],
+    );
     cluster.says("--observer=other books", 1, &["has no observer named other"]);
     cluster.says("--observer status", 2, &["--observer is for commands that read"]);
     merchant.says("--observer merchants show m1", 0, &["3.00 GBP"]);
@@ -186,6 +191,24 @@ fn it_follows_an_added_chain_and_replaced_validators() {
         wait_for_same(&cluster, line);
     }
     assert!(observed_chains(&cluster)["3"]["height"].as_u64() > Some(0));
+}
+
+#[test]
+fn it_finds_keys_in_sealed_pages_after_a_restart() {
+    let cluster = Cluster::up(&[SMALL, &["--warehouse"]].concat());
+    cluster.says("rules set --keys-max 16384", 0, &[]);
+    let load =
+        "loadtest --accounts 20 --merchants 2 --lag-probes 0 --keys --rate 1000 --duration 2";
+    let first = format!("{}/first.json", cluster.dir());
+    cluster.says(&format!("{load} --json {first}"), 0, &[]);
+    wait_for_same(&cluster, "books");
+    cluster.stop();
+    assert!(cluster.path().join("observer/data/blocks/first/sealed").is_dir());
+    cluster.start(&[]);
+    // A key that it did not find would be paid twice there, and raise the alarm.
+    cluster.says(&format!("{load} --seed 2 --repeat-keys {first}"), 0, &["their first answer"]);
+    wait_until_idle(&cluster);
+    wait_for_same(&cluster, "books");
 }
 
 #[test]

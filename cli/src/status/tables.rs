@@ -74,7 +74,11 @@ pub fn observers(view: &ClusterView) -> Option<Rows> {
     let chains: Vec<_> =
         told.flat_map(|(name, it)| it.chains.iter().map(move |chain| (name, chain))).collect();
     for (name, (chain, it)) in &chains {
-        let state = if it.alarm.is_some() { "ALARM" } else { "follows" };
+        let state = match (&it.alarm, it.is_behind()) {
+            (Some(_), _) => "ALARM",
+            (None, true) => "behind",
+            (None, false) => "follows",
+        };
         let (height, lag) = (it.height.to_string(), it.lag.to_string());
         rows.push(cells![plain(name), chain.to_string(), state, height, lag]);
     }

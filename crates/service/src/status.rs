@@ -95,6 +95,16 @@ pub struct ObservedChain {
     pub alarm: Option<String>,
 }
 
+impl ObservedChain {
+    /// An observer that is further behind is not ready.
+    pub const BEHIND_MS_MAX: u64 = 30_000;
+
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.behind_ms.is_none_or(|ms| ms > Self::BEHIND_MS_MAX)
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignerStatus {
     pub institution: InstitutionId,

@@ -54,6 +54,7 @@ pub struct Client {
 
 struct Shared {
     routers: Routers,
+    observer: Option<String>,
     access: Access,
     genesis: Genesis,
     cluster: Hash,
@@ -113,6 +114,7 @@ impl Client {
         };
         let shared = Shared {
             routers,
+            observer: config.observer,
             access,
             shape: watch::Sender::new(Arc::new(KnownShape::new(
                 &config.genesis,
@@ -175,6 +177,13 @@ impl Client {
 
     pub(crate) const fn retries(&self) -> bool {
         self.retries
+    }
+
+    /// The name of the observer, if the client reads from one. Its answers may then lack what the
+    /// cluster has acknowledged a moment ago.
+    #[must_use]
+    pub fn observer(&self) -> Option<&str> {
+        self.shared.observer.as_deref()
     }
 
     /// How long each method call retries.

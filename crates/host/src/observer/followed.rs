@@ -11,9 +11,6 @@ use super::alarm::Alarm;
 use super::{ObserverError, lock};
 use crate::chain::ChainHandle;
 
-/// An observer that is further behind is not ready.
-const BEHIND_MS_MAX: u64 = 30_000;
-
 /// The newest block that the observer has executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
@@ -106,8 +103,8 @@ impl Followed {
     /// Why the observer is not ready.
     pub fn problem(&self, now: TimeMs) -> Option<String> {
         let checked = self.check_caught_up().and_then(|()| self.head());
-        let is_late = |head: &Head| head.complete_until.plus_ms(BEHIND_MS_MAX) < now;
-        checked.map_or_else(Some, |head| is_late(&head).then(|| self.behind(&head, "is behind")))
+        let is_behind = self.report(now).is_behind();
+        checked.map_or_else(Some, |head| is_behind.then(|| self.behind(&head, "is behind")))
     }
 
     pub fn report(&self, now: TimeMs) -> ObservedChain {

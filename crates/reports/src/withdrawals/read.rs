@@ -82,6 +82,11 @@ impl Withdrawals<'_> {
     }
 
     pub(super) async fn check(self, id: WithdrawalId) -> Result<Checked> {
+        // An observer that is behind would make a booked withdrawal seem lost, or a returned one open.
+        if self.client.observer().is_some() {
+            let reason = "withdrawals need the newest state: ask a router, not an observer";
+            return Err(tributary_client::AskError::Denied(reason.to_owned()).into());
+        }
         for _ in 0..READ_ROUNDS_MAX {
             if let Some(checked) = Box::pin(self.check_once(id)).await? {
                 return Ok(checked);
