@@ -33,6 +33,8 @@ mod writer;
 
 #[doc(hidden)]
 pub mod fuzzing;
+#[cfg(test)]
+mod tests;
 
 pub use day::Day;
 pub use error::{Finding, WarehouseError};

@@ -124,7 +124,8 @@ impl Publisher {
         self.finish()
     }
 
-    fn finish(&self) -> Result<()> {
+    /// Makes the folders follow the last entry.
+    pub(crate) fn finish(&self) -> Result<()> {
         let moved = self.move_in();
         self.yield_to_other_writer().and(moved)
     }

@@ -191,3 +191,19 @@ fn last_number(store: &ObjectStore) -> Result<u64> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_entry_is_found_among_many_folders_and_behind_a_missing_one() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = ObjectStore::open(&directory.path().into()).unwrap();
+        assert_eq!(last_number(&store), Ok(0));
+        for number in [1, 2, 9_999, 10_000, 20_000, 30_000, 30_002, 40_001] {
+            store.put(&Entry::name(number), "").unwrap();
+            assert_eq!(last_number(&store), Ok(number));
+        }
+    }
+}
