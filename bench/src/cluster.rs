@@ -104,6 +104,11 @@ impl Cluster {
         Ok(all.iter().map(process).collect())
     }
 
+    pub fn process(&self, name: &str) -> Result<Process> {
+        let process = self.processes()?.into_iter().find(|process| process.name == name);
+        process.with_context(|| format!("there is no process {name}"))
+    }
+
     /// The metrics of all processes, one text after the other.
     pub fn metrics(&self) -> Result<String> {
         let texts = self.processes()?.into_iter().map(|process| {
@@ -127,9 +132,7 @@ impl Cluster {
 
     /// Kills a process with SIGKILL and measures the time until it is ready again.
     pub fn restart_seconds(&self, name: &str) -> Result<f64> {
-        let processes = self.processes()?;
-        let process = processes.iter().find(|process| process.name == name);
-        let process = process.with_context(|| format!("there is no process {name}"))?;
+        let process = self.process(name)?;
         let pid = process.pid.with_context(|| format!("{name} is not running"))?;
         kill(pid)?;
         let begin = Instant::now();
@@ -254,7 +257,7 @@ pub fn get(address: &str, path: &str) -> Result<(u16, String)> {
 }
 
 /// A running database deletes files. One that is gone counts as empty.
-fn disk_bytes(folder: &Path) -> Result<u64> {
+pub fn disk_bytes(folder: &Path) -> Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let entry = entry?;

@@ -177,6 +177,30 @@ pub const GOALS: &[Goal] = &[
     more("index.catchup", "the index catches up after it", "/s", |_| Some(2e4), |_| None),
     less("index.large", "a large index: the slowest page", "ms", |_| Some(50.0), |_| None),
     more("index.large.fill", "writing its last tenth", "/s", |_| Some(2e4), |_| None),
+    less(
+        "level",
+        "old blocks leave: late growth of disks, of the early",
+        "%",
+        |_| Some(5.0),
+        |_| None,
+    ),
+    less("level.packs", "a payment in the store of old blocks", "B", |_| None, |_| None),
+    less("level.backup", "a payment in the backup", "B", |_| None, |_| None),
+    more(
+        "observer",
+        "an observer with a warehouse catches up, one core",
+        "/s",
+        |_| Some(3e5),
+        |_| None,
+    ),
+    less("observer.bytes", "a payment in the warehouse", "B", |_| None, |_| None),
+    less(
+        "observer.lag",
+        "10,000/s: the longest lag of the warehouse",
+        "s",
+        |_| Some(60.0),
+        |_| None,
+    ),
 ];
 
 /// The settlement interval of all measured clusters.

@@ -12,7 +12,8 @@ use super::cluster::{BFT, CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
 use super::{
-    beside, capacity, engines, failover, growth, http, large, machine, micro, moves, network,
+    beside, capacity, engines, failover, growth, history, http, large, machine, micro, moves,
+    network,
 };
 use xtask::command;
 
@@ -95,6 +96,8 @@ const STEPS: &[Step] = &[
     Step { skipped: http::without_wrk, ..named(&["references"], http::references::measure) },
     named(&["index.lag", "index.burst", "index.catchup"], http::index::measure),
     named(&["index.large", "index.large.fill"], large::index::measure),
+    named(history::level::ROWS, history::level::measure),
+    named(history::observer::ROWS, history::observer::measure),
 ];
 
 /// The loads of rows 4 and 7.

@@ -28,7 +28,7 @@ const HAND_OVER_WAIT: Duration = Duration::from_secs(180);
 const HAND_OVER_POLL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy, Default, Args)]
-#[command(next_help_heading = "Sizes of the rows keys, accounts, lost and index")]
+#[command(next_help_heading = "Sizes of the rows keys, accounts, lost, index and level")]
 pub struct Sizes {
     /// Keys that the chain keeps in row keys
     #[arg(long, default_value_t = 100_000_000, value_name = "COUNT")]
@@ -58,6 +58,10 @@ pub struct Sizes {
     #[arg(long, default_value_t = 50_000_000, value_name = "COUNT")]
     #[arg(value_parser = value_parser!(u64).range(10_000..=100_000_000))]
     indexed_payments: u64,
+    /// Duration of the load of row level
+    #[arg(long, default_value_t = 3_600, value_name = "SECONDS")]
+    #[arg(value_parser = value_parser!(u64).range(60..))]
+    pub level_seconds: u64,
 }
 
 /// A load in which every payment has a key.
