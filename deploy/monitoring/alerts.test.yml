@@ -537,3 +537,51 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryFalseReceipts",alertstate="firing"})
         eval_time: 15m
         exp_samples: [{labels: '{chain="1",validator="1",severity="warning"}', value: 1}, {labels: '{chain="1",validator="2",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_observer_alarm{instance="ill"}', values: "1 1"}
+      - {series: 'tributary_observer_alarm{instance="well"}', values: "0 0"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryObserverAlarm",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{instance="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_member_alarms{instance="ill"}', values: "2 2"}
+      - {series: 'tributary_member_alarms{instance="well"}', values: "0 0"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryMemberAlarm",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{instance="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_observer_behind_seconds{instance="ill"}', values: "90x11"}
+      - {series: 'tributary_observer_behind_seconds{instance="well"}', values: "90x4 1x6"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryObserverBehind",alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_warehouse_complete_timestamp_seconds{instance="ill"}', values: "0x17"}
+      - {series: 'tributary_warehouse_complete_timestamp_seconds{instance="well"}', values: "0+60x17"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryWarehouseBehind",alertstate="firing"})
+        eval_time: 17m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_backup_lag_seconds{instance="ill"}', values: "90x6"}
+      - {series: 'tributary_backup_lag_seconds{instance="well"}', values: "2x6"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryBackupBehind",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{instance="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_packs_problem{instance="ill"}', values: "1x11"}
+      - {series: 'tributary_packs_problem{instance="well"}', values: "1x4 0x6"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryOldBlocksProblem",alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]

@@ -399,6 +399,52 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks old blocks."
           description: "Replace no other disk until it has them."
+      - alert: TributaryObserverAlarm
+        expr: >-
+          tributary_observer_alarm == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot confirm what the validators of chain {{ $labels.chain }} have signed."
+          description: "Keep its file alarms/chain-N.json, and follow docs/OBSERVER.md."
+      - alert: TributaryMemberAlarm
+        expr: >-
+          tributary_member_alarms > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has movements that differ from proved balances."
+          description: "Its log names the accounts. Follow docs/OBSERVER.md."
+      - alert: TributaryObserverBehind
+        expr: >-
+          tributary_observer_behind_seconds > 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is behind on chain {{ $labels.chain }}."
+          description: "Its answers are old. Its log says which nodes do not serve blocks."
+      - alert: TributaryWarehouseBehind
+        expr: >-
+          time() - (tributary_warehouse_complete_timestamp_seconds or tributary_member_complete_timestamp_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The warehouse of {{ $labels.instance }} lacks the last minutes."
+          description: "Check its store, and read its log."
+      - alert: TributaryBackupBehind
+        expr: >-
+          tributary_backup_lag_seconds > 60
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The backup {{ $labels.instance }} is behind."
+          description: "A restore would lose all that was paid since. Its log names the chain or the store that fails."
+      - alert: TributaryOldBlocksProblem
+        expr: >-
+          tributary_packs_problem == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a problem with its old blocks."
+          description: "Reads of them can fail, and its disk grows. `tributary status` has the reason."
       - alert: TributaryDenied
         expr: >-
           sum by (instance) (increase(tributary_denied_total[10m]) or increase(tributary_router_denied_total[10m])) > 0

@@ -38,3 +38,10 @@ scrape_configs:
     static_configs:
       - targets: ["10.20.1.10:8109"]
         labels: {instance: alpha-gateway, gateway_of: "1"}
+  # Observers and continuous backups. Payments go on without them. Remove this job if you run none.
+  - job_name: tributary-history
+    static_configs:
+      - targets: ["10.20.1.20:8301"]
+        labels: {instance: observer}
+      - targets: ["10.20.1.20:9470"]
+        labels: {instance: backup}

@@ -15,6 +15,15 @@ use super::SEEN_WITHIN;
 use crate::cluster::{scratch, text, wait_until};
 use crate::data::tests_folder;
 
+/// The metrics of roles and settings that the scraped cluster lacks.
+const HISTORY: [&str; 5] = [
+    "tributary_backup_",
+    "tributary_member_",
+    "tributary_observer_",
+    "tributary_packs_",
+    "tributary_warehouse_",
+];
+
 pub struct Prometheus {
     child: Child,
     address: SocketAddr,
@@ -60,6 +69,21 @@ fn the_rules_and_the_manual_follow_the_table_of_limits() {
     let manual = read("../MONITORING.md");
     for Limit { name, .. } in Limit::ALL {
         assert!(manual.contains(&format!("`{name}`")), "the manual lacks the limit {name}");
+    }
+}
+
+/// The reference is generated from the code.
+#[test]
+fn the_rules_for_observers_backups_and_packs_name_metrics_that_exist() {
+    let read = |name| fs::read_to_string(file(name)).expect("read");
+    let (rules, reference) = (read("alerts.yml"), read("../../docs/reference/metrics.md"));
+    for prefix in HISTORY {
+        let words = rules.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
+        let metrics: Vec<_> = words.filter(|it| it.starts_with(prefix)).collect();
+        assert!(!metrics.is_empty(), "no rule has {prefix}");
+        for metric in metrics {
+            assert!(reference.contains(&format!("`{metric}`")), "{metric}");
+        }
     }
 }
 
@@ -120,6 +144,7 @@ impl Prometheus {
         let words = words.filter(|it| !it.starts_with(crate::devices::METRICS));
         let words = words.filter(|it| !it.starts_with("tributary_clearing_"));
         let words = words.filter(|it| !it.starts_with("tributary_gateway_"));
+        let words = words.filter(|it| !HISTORY.iter().any(|prefix| it.starts_with(prefix)));
         for metric in words.filter(|it| it.starts_with("tributary_") || it.starts_with("process_"))
         {
             self.wait_for(metric);
