@@ -94,15 +94,16 @@ pub(crate) fn stored_blocks() -> Vec<Vec<u8>> {
 }
 
 /// All blocks, as a peer would serve them.
-static SERVED: LazyLock<BTreeMap<(ChainId, BlockHeight), ArchivedBlock>> = LazyLock::new(|| {
-    let served = |(chain, body, executed): &(ChainId, tributary_chain::Body, BlockResult)| {
-        let header = executed.header.clone();
-        let certificate = Some(WORLD.certificate(&header));
-        let (body, outcomes) = (body.to_bytes(), executed.outcomes.to_bytes());
-        ((*chain, header.height), ArchivedBlock { header, body, outcomes, certificate })
-    };
-    WORLD.blocks.iter().map(served).collect()
-});
+pub(crate) static SERVED: LazyLock<BTreeMap<(ChainId, BlockHeight), ArchivedBlock>> =
+    LazyLock::new(|| {
+        let served = |(chain, body, executed): &(ChainId, tributary_chain::Body, BlockResult)| {
+            let header = executed.header.clone();
+            let certificate = Some(WORLD.certificate(&header));
+            let (body, outcomes) = (body.to_bytes(), executed.outcomes.to_bytes());
+            ((*chain, header.height), ArchivedBlock { header, body, outcomes, certificate })
+        };
+        WORLD.blocks.iter().map(served).collect()
+    });
 
 /// The blocks are checked against the hash of the executed block at the height of the first one. If
 /// they are accepted, they must be the executed blocks with their signatures.

@@ -4,6 +4,7 @@
 use serde::Serialize;
 use tributary_client::{ClientConfig, load_genesis};
 use tributary_host::NodeConfig;
+use tributary_observer::ObserverConfig;
 use tributary_relay::RelayConfig;
 use tributary_router::RouterSettings;
 use tributary_service::Topology;
@@ -39,7 +40,7 @@ pub(crate) fn topologies() -> Vec<Vec<u8>> {
     vec![sample.as_bytes().to_vec(), Vec::new()]
 }
 
-/// Settings of nodes, routers and relays. The input is a file, a line `--set`, and then one flag or
+/// Settings of nodes, routers, relays and observers. The input is a file, a line `--set`, and then one flag or
 /// variable per line.
 pub(crate) fn settings(bytes: &[u8]) {
     with_credentials();
@@ -55,6 +56,7 @@ pub(crate) fn settings(bytes: &[u8]) {
     settings_of::<NodeConfig>("node", text, &overrides);
     settings_of::<RouterSettings>("router", text, &overrides);
     settings_of::<RelayConfig>("relay", text, &overrides);
+    settings_of::<ObserverConfig>("observer", text, &overrides);
 }
 
 /// Settings that override those of a file.
@@ -98,7 +100,9 @@ pub(crate) fn settings_samples() -> Vec<Vec<u8>> {
     let flags = format!("{relay}\n--set\nrank=2\ntls.ca=ca.pem\nname='x'\n");
     let variables =
         format!("{node}\n--set\nTRIBUTARY_LIMITS__WAITERS_MAX=9\nTRIBUTARY__NAME=two\n");
-    [node, router, relay, flags, variables].map(String::into_bytes).into()
+    let observer =
+        format!("{common}data_dir = \"data\"\nwarehouse = \"s3://bank/a?region=eu\"\n{tls}");
+    [node, router, relay, observer, flags, variables].map(String::into_bytes).into()
 }
 
 pub(crate) fn genesis(bytes: &[u8]) {

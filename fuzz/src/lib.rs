@@ -43,6 +43,7 @@ mod proofs;
 mod raft_messages;
 mod state;
 mod storage;
+mod stores;
 mod texts;
 mod wire;
 

@@ -3,7 +3,7 @@
 use crate::{
     archive, canonical, configuration, credentials, evidence, execution, frames, import,
     import_forms, import_journal, log_rule, opening_sums, proof_file, proofs, raft_messages, state,
-    storage, texts, wire,
+    storage, stores, texts, wire,
 };
 
 /// A decoder, with a property that must hold for any input.
@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 43] = [
+pub const TARGETS: [Target; 49] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -72,6 +72,12 @@ pub const TARGETS: [Target; 43] = [
     target("credentials", credentials::check, credentials::samples, MESSAGE),
     target("key_file", credentials::key_file, credentials::key_files, LINE),
     target("key_uri", credentials::key_uri, credentials::key_uris, LINE),
+    target("store_location", stores::location, stores::locations, LINE),
+    target("block_frame", stores::block_frame, stores::block_frames, STATE),
+    target("pack", stores::pack, stores::packs, STATE),
+    target("checkpoint_file", stores::checkpoint_file, stores::checkpoint_files, STATE),
+    target("warehouse_entry", stores::warehouse_entry, stores::warehouse_entries, STATE),
+    target("warehouse_file", stores::warehouse_file, stores::warehouse_files, STATE),
 ];
 
 const fn target(
