@@ -22,6 +22,9 @@ use tributary_objects::Location;
 use tributary_service::settings::{Settings, SettingsError, resolve};
 use tributary_service::tls::TlsPaths;
 
+/// A member's observer asks for the proofs of one second at once.
+const PROOFS_PER_SECOND_MAX: u32 = 1_000;
+
 /// The file of an observer, such as `/etc/tributary/observer.toml`. An observer that is not in the
 /// topology needs `listen` and `http`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,8 +34,16 @@ pub struct ObserverConfig {
     pub name: String,
     /// The cluster's `genesis.json`.
     pub genesis: PathBuf,
-    /// The cluster's `topology.toml`.
-    pub topology: PathBuf,
+    /// The cluster's `topology.toml`. Only an observer with an auditor's certificate has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topology: Option<PathBuf>,
+    /// With a front-end's certificate: the routers of its institution, such as `["10.20.1.5:7101"]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routers: Vec<String>,
+    /// With a front-end's certificate: how many proofs of balances it asks for in a second, from 1 to
+    /// 1000. The default is 50.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proofs_per_second: Option<u32>,
     /// The directory for blocks, checkpoints and alarms. It is created if it is missing.
     pub data_dir: PathBuf,
     /// The address for front-ends, such as `0.0.0.0:7301`, if it is not the one in the topology.
@@ -66,7 +77,7 @@ const fn warehouse_commit_ms_default() -> u64 {
 
 impl Settings for ObserverConfig {
     fn resolve_paths(&mut self, base: &Path) {
-        for path in [&mut self.genesis, &mut self.topology, &mut self.data_dir] {
+        for path in [&mut self.genesis, &mut self.data_dir].into_iter().chain(&mut self.topology) {
             resolve(base, path);
         }
         self.warehouse = self.warehouse.as_ref().map(|store| store.relative_to(base));
@@ -80,6 +91,10 @@ impl Settings for ObserverConfig {
             return Err(SettingsError::Invalid { key, reason });
         }
         self.packs.iter().try_for_each(PackSettings::validate)?;
+        if self.proofs_per_second.is_some_and(|it| !(1..=PROOFS_PER_SECOND_MAX).contains(&it)) {
+            let reason = format!("must be from 1 to {PROOFS_PER_SECOND_MAX}");
+            return Err(SettingsError::Invalid { key: "proofs_per_second".to_owned(), reason });
+        }
         self.tls.validate()
     }
 }

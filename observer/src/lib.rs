@@ -2,10 +2,12 @@
 //! answers reads, so that reports need not load the validators.
 //!
 //! `tributary_host::observer` does that work. This crate has its settings ([`config`]), its metrics
-//! ([`metric`]) and its program ([`program`]), and [feeds](feed) the warehouse.
+//! ([`metric`]) and its program ([`program`]), and [feeds](feed) the warehouse. `member` is the observer
+//! of an institution without an auditor's rights, which executes nothing.
 
 pub mod config;
 pub mod feed;
+mod member;
 pub mod metric;
 pub mod program;
 

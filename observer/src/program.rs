@@ -17,7 +17,7 @@ use tributary_service::{
 };
 use tributary_transport::{Credentials, Role, UnixSockets};
 
-use crate::{ObserverConfig, feed, metric};
+use crate::{ObserverConfig, feed, member, metric};
 
 /// How long the other threads may take to end after one has failed.
 const STOP_WAIT: Duration = Duration::from_secs(20);
@@ -38,7 +38,8 @@ fn run(arguments: &ServiceArgs) -> Result<()> {
     ensure!(identity.name == config.name, "the certificate is of {identity}, not {}", config.name);
     let (setup, http) = match identity.role {
         Role::Auditor => read_files(&config, credentials)?,
-        _ => bail!("the certificate is of {identity}, but an observer needs an auditor's"),
+        Role::Institution(own) => return member::run(&config, (own, credentials), arguments.check),
+        _ => bail!("the certificate is of {identity}, but must be an auditor's or a front-end's"),
     };
     let store = config.warehouse.as_ref().map(ObjectStore::open).transpose()?;
     if arguments.check {
@@ -53,7 +54,14 @@ fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setu
     let genesis = load_genesis(&config.genesis)?;
     data_dir::check_cluster(&config.data_dir, &genesis.hash())?;
     config.packs.iter().try_for_each(|packs| packs.open().map(drop))?;
-    let topology = Topology::load_as(&config.topology, &config.name)?;
+    let what = "an observer with an auditor's certificate";
+    ensure!(
+        config.routers.is_empty() && config.proofs_per_second.is_none(),
+        "{what} reads from the nodes: remove `routers` and `proofs_per_second`"
+    );
+    let topology_file =
+        config.topology.clone().with_context(|| format!("{what} needs `topology`"))?;
+    let topology = Topology::load_as(&topology_file, &config.name)?;
     let entry = topology.observer(&config.name);
     let listen = config.listen.or(entry.map(|entry| entry.address));
     let (listen, http) =
@@ -63,7 +71,7 @@ fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setu
     let setup = Setup {
         genesis,
         topology,
-        topology_file: config.topology.clone(),
+        topology_file,
         credentials,
         data_dir: config.data_dir.clone(),
         listen,

@@ -61,9 +61,23 @@ impl Client {
     /// # Errors
     /// [`AskError`] if its chain does not answer.
     pub async fn prove_balance(&self, account: AccountId) -> Result<Option<StateProof>, AskError> {
+        Ok(self.prove_balance_on(None, account).await?.value)
+    }
+
+    /// As [`Client::prove_balance`], from the given chain if there is one. A user chain proves a
+    /// merchant's proxy.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    #[doc(hidden)]
+    pub async fn prove_balance_on(
+        &self,
+        chain: Option<ChainId>,
+        account: AccountId,
+    ) -> Result<AsOf<Option<StateProof>>, AskError> {
         self.following(|client| async move {
             let query = Query::ProveAccount(account);
-            let chain = client.chain_of(account);
+            let chain = chain.unwrap_or_else(|| client.chain_of(account));
             let answer = client.read_as(chain, query, "a balance proof", |value| match value {
                 AnswerValue::StateProof(None) => Some(None),
                 AnswerValue::StateProof(Some(proof)) => {
@@ -71,12 +85,14 @@ impl Client {
                 }
                 _ => None,
             });
-            let Some(mut proof) = answer.await?.value else { return Ok(None) };
-            proof.shape = client.proof_of_chain(chain).await?;
-            proof.certificate.successions = client
-                .successions(&proof.header, &proof.descendants, proof.shape.as_deref())
-                .await?;
-            Ok(Some(proof))
+            let mut answer = answer.await?;
+            if let Some(proof) = &mut answer.value {
+                proof.shape = client.proof_of_chain(chain).await?;
+                proof.certificate.successions = client
+                    .successions(&proof.header, &proof.descendants, proof.shape.as_deref())
+                    .await?;
+            }
+            Ok(answer)
         })
         .await
     }
