@@ -44,6 +44,7 @@ use crate::people::PeopleCommand;
 use crate::records::RecordsCommand;
 use crate::run::Role;
 use crate::status::StatusArguments;
+use crate::warehouse::WarehouseArguments;
 use crate::{help, old_forms};
 
 /// Tributary: payments over parallel chains, settled into one balance.
@@ -168,6 +169,8 @@ pub enum UserCommand {
     /// Check the proof of a payment, a balance, a record, a window or a supply.
     #[command(subcommand)]
     Proofs(ProofsCommand),
+    /// Ask the whole history in SQL, and verify its files.
+    Warehouse(WarehouseArguments),
     /// List the validators that have signed twice, and export the proof of it.
     #[command(subcommand)]
     Evidence(EvidenceCommand),

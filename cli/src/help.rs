@@ -9,7 +9,7 @@ pub const GROUPS: [(&str, &[&str]); 11] = [
         &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
     ),
     ("Accounts", &["accounts", "merchants", "names"]),
-    ("Audit", &["books", "records", "proofs", "evidence"]),
+    ("Audit", &["books", "records", "proofs", "evidence", "warehouse"]),
     (
         "Institutions and access",
         &["institutions", "keys", "assets", "certificates", "api", "people"],

@@ -42,6 +42,7 @@ mod signals;
 mod status;
 mod times;
 mod top;
+mod warehouse;
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::PathBuf;
@@ -107,7 +108,7 @@ pub fn main() -> ExitCode {
 
 /// The others look at the processes themselves, or have connections of their own.
 fn can_use_observer(command: &Command) -> bool {
-    use UserCommand::{Api, Backup, Cluster, Demo, Deploy, Node, Status, Top};
+    use UserCommand::{Api, Backup, Cluster, Demo, Deploy, Node, Status, Top, Warehouse};
     let Command::User(command) = command else { return false };
     !matches!(
         command,
@@ -119,6 +120,7 @@ fn can_use_observer(command: &Command) -> bool {
             | Node(_)
             | Status(_)
             | Top { .. }
+            | Warehouse(_)
     )
 }
 
@@ -208,6 +210,7 @@ async fn execute(
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
         UserCommand::Proofs(it) => proofs(cluster, it, format).await?,
+        UserCommand::Warehouse(it) => return warehouse::run(cluster, it, format).await,
         UserCommand::Evidence(it) => evidence::run(&client().await?, &root(), it, format).await?,
         UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
         UserCommand::Demo { once, engine } => demo::run(once, engine).await?,

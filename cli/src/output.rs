@@ -29,8 +29,13 @@ macro_rules! print_line {
 pub(crate) use print_line;
 
 pub fn write(text: &str) -> anyhow::Result<()> {
+    copy(text.as_bytes())
+}
+
+/// As [`write`], for a result that can be larger than memory.
+pub fn copy(mut result: impl io::Read) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(stdout_error) {
+    match io::copy(&mut result, &mut out).and_then(|_| out.flush()).map_err(stdout_error) {
         Err(error) if error.is::<StdoutClosed>() => Ok(()),
         written => written,
     }

@@ -33,7 +33,8 @@ const BACKUP_UNIT: &str = "tributary-backup.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
 const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
 /// What an operator needs of `docs`.
-const PAGES: [&str; 4] = ["DATABASE.md", "UPGRADING.md", "VERIFIER.md", "reference"];
+const PAGES: [&str; 5] =
+    ["DATABASE.md", "UPGRADING.md", "VERIFIER.md", "WAREHOUSE.md", "reference"];
 const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];

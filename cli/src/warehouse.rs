@@ -1,0 +1,138 @@
+//! `warehouse`: asks the Parquet files of an observer in SQL, shows how far they reach, and verifies them.
+
+mod cache;
+pub mod duckdb;
+mod report;
+mod snapshot;
+mod views;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result, bail};
+use clap::{Args, Subcommand};
+use tributary_client::{Hash, load_genesis};
+use tributary_objects::{Location, ObjectStore};
+use tributary_reports::times::parse_start;
+use tributary_warehouse::{Day, Warehouse};
+
+use self::duckdb::DuckDb;
+pub use self::snapshot::Source;
+use crate::cluster::layout::Layout;
+use crate::exit::{self, WrongUsage};
+use crate::output::{self, Format};
+
+#[derive(Debug, Args)]
+pub struct WarehouseArguments {
+    /// The warehouse: a directory, or s3://BUCKET/PREFIX. By default that of the local cluster.
+    #[arg(long, global = true, env = "TRIBUTARY_WAREHOUSE", value_name = "STORE")]
+    store: Option<Location>,
+    #[command(subcommand)]
+    command: WarehouseCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum WarehouseCommand {
+    /// Run a query in DuckDB, with a view for each table. Without a query, open DuckDB's shell.
+    Sql {
+        /// One or more statements.
+        query: Option<String>,
+        #[command(flatten)]
+        selection: Selection,
+        /// DuckDB's command line.
+        #[arg(long, env = duckdb::VARIABLE, value_name = "PROGRAM", default_value = duckdb::PROGRAM)]
+        duckdb: PathBuf,
+    },
+    /// Print the SQL that makes the views over the present files, for another program with DuckDB.
+    Views(Selection),
+    /// Show how far the warehouse reaches on each chain. It verifies nothing.
+    Status,
+    /// Check every file and row against the genesis, without any node.
+    ///
+    /// Exit code 0: it is intact. 1: it is damaged. 3: it could not be checked.
+    Verify {
+        /// The genesis file, by default that of --cluster.
+        #[arg(long, value_name = "FILE")]
+        genesis: Option<PathBuf>,
+        /// The entry's hash that an earlier run has printed. With it, a lost end is found too.
+        #[arg(long, value_name = "HASH")]
+        known_entry: Option<Hash>,
+    },
+}
+
+/// Which files a query reads.
+#[derive(Debug, Clone, Default, Args)]
+pub struct Selection {
+    /// The first day (2026-03-01, in UTC) of the tables that have days.
+    #[arg(long, value_name = "DAY", value_parser = parse_day)]
+    from: Option<Day>,
+    /// Their last day, which is included.
+    #[arg(long, value_name = "DAY", value_parser = parse_day)]
+    to: Option<Day>,
+    /// Where copies of a bucket's files are kept. By default ~/.cache/tributary/warehouse.
+    #[arg(long, value_name = "DIR")]
+    cache: Option<PathBuf>,
+}
+
+pub async fn run(
+    cluster: Option<PathBuf>,
+    WarehouseArguments { store, command }: WarehouseArguments,
+    format: Format,
+) -> Result<ExitCode> {
+    let layout = cluster.or_else(crate::directory::installed).map(|root| Layout::new(&root));
+    let location = match (store, &layout) {
+        (Some(store), _) => store,
+        (None, Some(layout)) => local_store(layout)?,
+        (None, None) => bail!(WrongUsage("which warehouse? Give --store or --cluster".to_owned())),
+    };
+    match command {
+        WarehouseCommand::Sql { query, selection, duckdb } => {
+            let (source, duckdb) = (Source::new(location, selection)?, DuckDb::find(duckdb)?);
+            match query {
+                Some(query) => output::copy(duckdb.query(&source, &query, format).await?)?,
+                None => duckdb.shell(&source, format).await?,
+            }
+        }
+        WarehouseCommand::Views(selection) => {
+            output::write(&views::script(&Source::new(location, selection)?.snapshot().await?))?;
+        }
+        WarehouseCommand::Status => {
+            let open = move || Warehouse::open(&ObjectStore::open(&location)?);
+            report::status(&tokio::task::spawn_blocking(open).await??.summary(), format)?;
+        }
+        WarehouseCommand::Verify { genesis, known_entry } => {
+            let missing = "against which genesis? Give --genesis or --cluster";
+            let genesis = genesis.or(layout.map(|it| it.genesis()));
+            let genesis = genesis.ok_or_else(|| WrongUsage(missing.to_owned()))?;
+            let verify = move || -> Result<_> {
+                let (genesis, store) = (load_genesis(&genesis)?, ObjectStore::open(&location)?);
+                Ok(tributary_warehouse::verify(&store, &genesis, known_entry)?)
+            };
+            return match tokio::task::spawn_blocking(verify).await? {
+                Ok(report) => report::verified(&report, format),
+                Err(error) => {
+                    exit::report(&error.context("the warehouse is not checked"));
+                    Ok(exit::UNKNOWN.into())
+                }
+            };
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn local_store(layout: &Layout) -> Result<Location> {
+    let path = layout.warehouse();
+    if !path.is_dir() {
+        bail!(
+            "there is no {}. `tributary cluster up --warehouse` starts an observer that writes it. \
+             For another warehouse, give --store",
+            path.display()
+        );
+    }
+    Ok(Location::Directory(path))
+}
+
+fn parse_day(text: &str) -> Result<Day> {
+    let start = parse_start(text).ok().filter(|time| Day::of(*time).start() == *time);
+    start.map(Day::of).context("write a day as 2026-03-01")
+}

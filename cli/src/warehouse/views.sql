@@ -1,0 +1,74 @@
+-- A column has one number of decimals, so amounts get as many as the currency with the most.
+SET VARIABLE decimals = (SELECT least(coalesce(max(decimals), 0), 18) FROM assets);
+CREATE OR REPLACE TABLE currencies AS FROM query(
+    'SELECT asset, code AS currency, decimals,
+        CASE WHEN decimals <= 18 THEN CAST(''1e-'' || decimals AS DECIMAL(19, ' || getvariable('decimals') || ')) END AS unit
+    FROM assets');
+
+CREATE OR REPLACE VIEW bookings AS
+SELECT m.date, m.time, m.id, m.kind, m.account, m.class, own.name AS merchant, i.name AS institution,
+    m.counterparty, other.name AS counterparty_merchant, m.amount * c.unit AS amount, c.currency,
+    m.chain, m.height, m.ordinal
+FROM movements m
+LEFT JOIN currencies c ON c.asset = m.asset
+LEFT JOIN institutions i ON i.institution = m.institution
+LEFT JOIN merchants own ON own.account = m.account
+LEFT JOIN merchants other ON other.account = m.counterparty;
+
+CREATE OR REPLACE VIEW current_balances AS
+SELECT b.account, b.class, m.name AS merchant, i.name AS institution, b.balance * c.unit AS balance, c.currency
+FROM (
+    SELECT account, class, institution, asset, sum(balance) AS balance
+    FROM (
+        SELECT account, class, institution, asset, balance FROM balances
+        UNION ALL
+        SELECT account, class, institution, asset, amount FROM open_movements
+    )
+    GROUP BY ALL
+    HAVING sum(balance) <> 0
+) b
+LEFT JOIN currencies c ON c.asset = b.asset
+LEFT JOIN institutions i ON i.institution = b.institution
+LEFT JOIN merchants m ON m.account = b.account;
+
+CREATE OR REPLACE VIEW merchant_days AS
+SELECT d.date, m.name AS merchant, d.account, c.currency, d.payments, d.received * c.unit AS received,
+    d.refunded * c.unit AS refunded, d.change * c.unit AS change
+FROM (
+    SELECT date, account, asset,
+        count(*) FILTER (kind = 'payment') AS payments,
+        coalesce(sum(amount) FILTER (kind = 'payment'), 0) AS received,
+        coalesce(-sum(amount) FILTER (kind IN ('refund', 'payout')), 0) AS refunded,
+        sum(amount) AS change
+    FROM movements
+    WHERE class = 'merchant'
+    GROUP BY ALL
+) d
+LEFT JOIN currencies c ON c.asset = d.asset
+LEFT JOIN merchants m ON m.account = d.account;
+
+-- A public cell needs so many payers, and its two largest may have paid at most this share.
+CREATE OR REPLACE MACRO public_payers_min() AS 10;
+CREATE OR REPLACE MACRO public_top_two_percent_max() AS 60;
+
+-- Its cells do not overlap, so no hidden one follows from the others. It has only closed days: two
+-- results for an open day would differ by single payments.
+CREATE OR REPLACE VIEW public_daily_totals AS
+SELECT cell.date, m.name AS merchant, i.name AS institution, c.currency, cell.payers, cell.payments,
+    cell.received * c.unit AS received
+FROM (
+    SELECT date, account, asset, count(*) AS payers, CAST(sum(payments) AS BIGINT) AS payments,
+        sum(paid) AS received
+    FROM (
+        SELECT date, account, asset, counterparty, count(*) AS payments, sum(amount) AS paid
+        FROM movements
+        WHERE class = 'merchant' AND kind = 'payment' AND date <= closed_day()
+        GROUP BY ALL
+    )
+    GROUP BY ALL
+    HAVING count(*) >= public_payers_min()
+        AND 100 * list_sum(max(paid, 2)) <= public_top_two_percent_max() * sum(paid)
+) cell
+LEFT JOIN currencies c ON c.asset = cell.asset
+LEFT JOIN merchants m ON m.account = cell.account
+LEFT JOIN institutions i ON i.institution = m.institution;
