@@ -1,7 +1,8 @@
-//! `demo`: starts a cluster, imports the sample, and shows balances and books.
+//! `demo`: starts a cluster, imports the sample, and shows balances, books and a query in SQL.
 
 mod requests;
 mod shops;
+mod sql;
 
 use std::convert::Infallible;
 use std::io::Write as _;
@@ -43,7 +44,7 @@ pub async fn run(once: bool, engine: EngineKind) -> Result<()> {
         old_rules: false,
         institutions: Vec::new(),
         charter: None,
-        warehouse: false,
+        warehouse: true,
     };
     print_line!(
         "Starting 3 user chains and the HF chain, {replicas} replicas each, in {}",
@@ -123,6 +124,8 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
     books::run(&client, Format::Table).await?;
     print_line!("")?;
     show_chains(&client, root).await?;
+    print_line!("")?;
+    sql::show(&client, root).await?;
     print_line!("\nAll of it in {:.1} s.", start.elapsed().as_secs_f64())?;
     Ok(client)
 }
