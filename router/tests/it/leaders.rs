@@ -1,6 +1,9 @@
 //! How the router finds leaders: by hints, after silence, after a crash, and while there is none.
 
 use tributary_router::RouterLimits;
+use tributary_router::chain_client::ChainClient;
+use tributary_wire::node::NodeError;
+use tributary_wire::query::Query;
 
 use crate::node::Fault;
 use crate::setup::{CHAIN, Cluster, HF_CHAIN, OTHER_CHAIN, eventually, payment};
@@ -22,6 +25,21 @@ async fn a_payment_waits_for_a_leader() {
     let asked = cluster.begin_payment(&cluster.front_end("a"), payment(1)).await;
     cluster.world.with(CHAIN, |chain| chain.leader = Some(1));
     assert!(asked.await.unwrap().is_ok());
+}
+
+#[tokio::test]
+async fn a_read_that_is_unavailable_does_not_make_payments_wait_for_a_leader() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    let replicas = cluster.router.handler().queues.borrow()[&CHAIN].chain().replicas();
+    // No task seeks the leader of this client again.
+    let client = ChainClient::new(CHAIN, replicas.borrow().clone());
+    eventually(|| client.is_connected(0)).await;
+    client.set_leader(Some(0));
+    let error = NodeError::Unavailable("the store fails".to_owned());
+    cluster.world.with(CHAIN, |chain| chain.engine_error = Some(error));
+    let refusal = client.read(Query::Engine).await.unwrap_err().to_string();
+    assert!(refusal.contains("Engine"), "the second attempt has the usual reply: {refusal}");
+    assert_eq!(client.leader(), Some(0));
 }
 
 #[tokio::test]

@@ -58,6 +58,8 @@ pub struct ScriptedChain {
     pub leader: Option<u16>,
     /// Faults of the next batches.
     pub faults: VecDeque<Fault>,
+    /// The reply to the next query of its engine.
+    pub engine_error: Option<NodeError>,
     /// All received batches, also those that failed.
     pub received: Vec<Received>,
     /// All executed ids, in order.
@@ -199,6 +201,11 @@ impl Node {
     fn query(&self, chain: ChainId, query: &Query) -> NodeReply {
         let (leader, height) = self.world.with(chain, |state| (state.leader, state.height));
         let height = BlockHeight::new(height);
+        if *query == Query::Engine
+            && let Some(error) = self.world.with(chain, |state| state.engine_error.take())
+        {
+            return NodeReply::Error(error);
+        }
         let value = match query {
             Query::Status => AnswerValue::Status(ReplicaStatus {
                 validator: self.validator,

@@ -83,6 +83,10 @@ fn each_illness_of_a_machine_is_one_finding() {
     );
     let small = Disk { free_bytes: 1 << 30, size_bytes: 4 << 30 };
     assert_eq!(findings(|it, _| node(it).disks = [("log".to_owned(), small)].into()).len(), 1);
+    assert_eq!(
+        findings(|it, _| node(it).packs_problem = Some("the pack p is missing".to_owned())),
+        ["warning: b has a problem with its old blocks: the pack p is missing."]
+    );
     let cut = findings(|it, _| node(it).peers = [("c".to_owned(), false)].into());
     assert!(cut[0].starts_with("warning: b is not connected to c"), "{cut:?}");
 }
