@@ -23,6 +23,7 @@ mod charter_room;
 mod commands;
 mod deploy;
 mod devices;
+mod feed;
 mod http;
 mod import;
 mod institutions;
