@@ -14,7 +14,7 @@ use super::{Backup, BackupError, Manifest, invalid};
 use crate::archive::frame;
 
 pub(super) const HEIGHTS_PER_FOLDER: u64 = 1_000_000;
-/// About what a header and a certificate take.
+/// More than a header and the lengths of a block's parts take.
 const BLOCK_OVERHEAD_BYTES: usize = 512;
 
 /// Where the blocks of one chain are.
@@ -33,7 +33,7 @@ pub(super) struct BlockFile {
     pub first: u64,
     pub last: u64,
     pub kind: Kind,
-    /// `None` for the first file that was written from this height on.
+    /// `None` only for the first small file that was written from this height on.
     pub tag: Option<Tag>,
 }
 
@@ -176,7 +176,8 @@ impl<'a> BlockStream<'a> {
 
 /// What a block counts towards the size of a file.
 pub(super) fn bytes_of(block: &ArchivedBlock) -> usize {
-    block.body.len() + block.outcomes.len() + BLOCK_OVERHEAD_BYTES
+    let certificate = tributary_wire::encode(&block.certificate).len();
+    block.body.len() + block.outcomes.len() + certificate + BLOCK_OVERHEAD_BYTES
 }
 
 pub(super) fn folder_of(chain: ChainId, height: u64) -> String {

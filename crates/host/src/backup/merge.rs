@@ -30,7 +30,8 @@ pub(super) struct FileWriter<'a> {
     pub generation: u64,
     /// [`FILE_BYTES`], except in tests.
     pub file_bytes: usize,
-    /// The names of the files that the run has written so far.
+    /// The tagged files that the run has written so far. A failed run deletes only these: its request
+    /// could arrive late, when the next run has taken an untagged name again.
     pub written: &'a RefCell<Vec<String>>,
 }
 
@@ -38,12 +39,11 @@ impl FileWriter<'_> {
     /// `blocks` ascend, and no manifest has them yet.
     pub fn add(&self, blocks: &[ArchivedBlock]) -> Result<BlockFile, BackupError> {
         let (file, content) = (self.describe(blocks, 0)?, frame::encode(blocks));
-        let name = file.name(self.chain);
-        if !self.backup.write_new(&name, &content)? {
-            return self.write_tagged(file, &content);
+        // A full file has a tag, so that failed runs leave no large files behind.
+        if file.kind != Kind::Full && self.backup.write_new(&file.name(self.chain), &content)? {
+            return Ok(file);
         }
-        self.written.borrow_mut().push(name);
-        Ok(file)
+        self.write_tagged(file, &content)
     }
 
     /// Shortens the list until no files are left to join.

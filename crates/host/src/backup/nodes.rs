@@ -244,12 +244,18 @@ impl<'a> Nodes<'a> {
 
 async fn tell(link: PeerLink, request: NodeRequest) {
     let repeated = async {
-        while let Err(reason) = ask_one(&link, &request).await {
-            tracing::debug!("{} has not taken the height of the backup: {reason}", link.name());
-            if !link.is_connected() {
-                return;
+        loop {
+            match reply_of(&link, &request).await {
+                Ok(Some(NodeReply::BackedUp)) => return,
+                // It has not executed that block yet.
+                Ok(Some(NodeReply::Error(NodeError::Unavailable(_)))) => sleep(ROUND_PAUSE).await,
+                other => {
+                    return tracing::debug!(
+                        "{} takes no height of a backup: {other:?}",
+                        link.name()
+                    );
+                }
             }
-            sleep(ROUND_PAUSE).await;
         }
     };
     if timeout(TELL_LIMIT, repeated).await.is_err() {
@@ -258,6 +264,15 @@ async fn tell(link: PeerLink, request: NodeRequest) {
 }
 
 async fn ask_one(link: &PeerLink, request: &NodeRequest) -> Result<Option<NodeReply>, String> {
+    match reply_of(link, request).await? {
+        Some(NodeReply::Error(NodeError::Forbidden(_))) => Ok(None),
+        Some(NodeReply::Error(error)) => Err(error.to_string()),
+        reply => Ok(reply),
+    }
+}
+
+/// `None` if the node's program does not know the request.
+async fn reply_of(link: &PeerLink, request: &NodeRequest) -> Result<Option<NodeReply>, String> {
     let unreachable = |error: RequestError| link.revoked().unwrap_or(error.to_string());
     if link.is_of_first_release().await.map_err(unreachable)? {
         return Ok(None);
@@ -267,11 +282,7 @@ async fn ask_one(link: &PeerLink, request: &NodeRequest) -> Result<Option<NodeRe
         Err(RequestError::Refused(why)) if why.starts_with("malformed message") => return Ok(None),
         reply => reply.map_err(unreachable)?,
     };
-    match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
-        NodeReply::Error(NodeError::Forbidden(_)) => Ok(None),
-        NodeReply::Error(error) => Err(error.to_string()),
-        reply => Ok(Some(reply)),
-    }
+    tributary_wire::decode(&reply).map(Some).map_err(|error| error.to_string())
 }
 
 /// The chain's first validators, and the later ones that these have signed.
