@@ -8,10 +8,13 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 use tributary_client::AskError;
+use tributary_replica::store::BlockStore as _;
 use tributary_service::Topology;
 use tributary_service::data_dir::{self, Origin};
 use tributary_service::topology::NodeEntry;
+use tributary_storage::{Database, DatabaseLimits};
 use tributary_testnet::S3Server;
+use tributary_types::{BlockHeight, ChainId};
 
 use crate::backup::Vault;
 use crate::cluster::{Cluster, metrics, s3_server, scratch, shown, text, wait_until};
@@ -133,6 +136,8 @@ fn old_blocks_leave_after_a_backup_and_serve_reads_and_a_lost_disk_from_the_buck
     check_old_reads(&cluster, &before);
     check_lost_disk(&cluster, old);
     check_old_reads(&cluster, &before);
+    check_restore(&cluster);
+    check_old_reads(&cluster, &before);
 }
 
 /// The blocks up to `old` leave, but not before a backup.
@@ -187,4 +192,19 @@ fn check_lost_disk(cluster: &Cluster, old: u64) {
     cluster.says("node drain shard-1", 0, &[]);
     cluster.says("node drain shard-2 --force", 0, &[]);
     wait_until("it leads", WAIT, || cluster.leader(1).as_deref() == Some("shard-3"));
+}
+
+/// A new backup gets its old blocks from the packs, and a restore leaves them there.
+fn check_restore(cluster: &Cluster) {
+    let vault = Vault::new(cluster);
+    let id = vault.create(cluster);
+    cluster.says(&vault.line("checkpoint", "backup"), 0, &[]);
+    cluster.stop();
+    vault.restore_over(cluster, &id);
+    for name in NODES {
+        let restored = Database::open(&database(cluster, name), DatabaseLimits::default());
+        let first = restored.expect("opened").blocks().header(ChainId::new(1), BlockHeight::new(1));
+        assert_eq!(first.expect("read"), None);
+    }
+    cluster.start(&[]);
 }
