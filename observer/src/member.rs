@@ -24,4 +24,7 @@ mod proofs;
 mod alarms;
 mod health;
 
+#[cfg(test)]
+mod tests;
+
 pub(crate) use program::run;

@@ -160,7 +160,7 @@ impl Follower {
     fn take(&mut self, chain: ChainId, read: Events) -> Result<()> {
         let staged = read.entries.iter().map(|entry| self.pending.stage(chain, entry));
         let events: Vec<_> = staged.collect();
-        let time = events.last().map(|last| last.time).unwrap_or_default();
+        let time = events.last().map(|last| last.time).unwrap_or_default().max(read.complete_until);
         self.writer.append_events(chain, &events, read.next, time)?;
         for event in &events {
             self.checker.take(chain, event, self.institution);
