@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tributary_client::{Client, ClientConfig, Genesis};
 use tributary_objects::{Location, ObjectStore};
 use tributary_testnet::reserve_address;
@@ -78,6 +80,13 @@ impl<'a> MemberObserver<'a> {
         }
     }
 
+    /// Unlike a kill, this interrupts no merge, so the folders then have all rows.
+    fn stop(&mut self) {
+        let mut process = self.process.take().expect("it runs");
+        kill(Pid::from_raw(process.id().cast_signed()), Signal::SIGTERM).expect("signalled");
+        assert!(process.wait().expect("the observer ends").success());
+    }
+
     /// The status and text of a page. `None` while the port is closed.
     pub fn page(&self, page: &str) -> Option<(u16, String)> {
         let request = ureq::get(format!("http://{}/{page}", self.http));
@@ -148,7 +157,7 @@ impl<'a> MemberObserver<'a> {
         self.wait_for_pass();
         assert_eq!(self.metric("alarms"), Some(0.0));
         wait_until("it is ready", WAIT, || self.page("readyz").is_some_and(|it| it.0 == 200));
-        self.kill();
+        self.stop();
         let report = tributary_warehouse::verify(&self.store(), &self.genesis, None);
         assert_eq!(report.expect("verified").findings, []);
     }
