@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use tributary_client::{AccountClass, AccountId};
+use tributary_client::{AccountClass, AccountId, ChainId};
 use tributary_testing::needs;
 
 use crate::backup::Vault;
@@ -122,15 +122,26 @@ async fn duckdb_finds_the_retail_totals_in_the_files_after_kills_moves_and_a_res
     cluster.stop();
     assert_eq!(parse_totals(&from_files(&folder, TOTALS)), data.totals);
     assert_eq!(from_files(&folder, "select sum(amount) from movements").trim(), "0");
-    let sums = from_files(&folder, "select account, sum(amount) from movements group by account");
+    let sums = [("account", "<>"), ("chain", "=")].map(|(key, is)| {
+        let rows = format!("movements where class {is} 'issuer'");
+        from_files(&folder, &format!("select {key}, sum(amount) from {rows} group by {key}"))
+    });
     let report = cluster.json(&["warehouse", "verify"]);
     assert!(report["intact"] == true && report["lost_files"] != 0, "{report}");
     cluster.start(&[]);
     check_balances(&cluster, &sums).await;
 }
 
-async fn check_balances(cluster: &Cluster, sums: &str) {
+/// An issuer has a part of its balance on each chain to which its customers have moved. Only the books
+/// of that chain show it.
+async fn check_balances(cluster: &Cluster, [sums, of_issuers]: &[String; 2]) {
     let client = cluster.client().await;
+    for (chain, sum) in of_issuers.lines().map(|line| line.split_once(',').expect("two cells")) {
+        let chain = ChainId::new(chain.parse().expect("a chain"));
+        let books = client.admin().books_of(chain).await.expect("read");
+        // The data are in pounds, which are the first asset.
+        assert_eq!(books.assets[0].issuers.to_string(), sum, "the issuers of chain {chain}");
+    }
     for (account, sum) in sums.lines().map(|line| line.split_once(',').expect("two cells")) {
         let id: AccountId = account.parse().expect("an account");
         let balance = if id.class() == AccountClass::Hf {
