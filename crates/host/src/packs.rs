@@ -86,6 +86,8 @@ pub struct Packs {
     /// How long blocks stay, in block time. `None` if they stay for ever.
     keep_ms: Option<u64>,
     removal: Removal,
+    /// The auditor whose backup counts.
+    backup: String,
     stop: Arc<Stop>,
     chains: Mutex<BTreeMap<ChainId, Arc<PackedChain>>>,
     caches: Caches,
@@ -157,6 +159,7 @@ impl Packs {
             pack_bytes: settings.pack_bytes,
             keep_ms,
             removal: Removal::AfterBackup,
+            backup: settings.backup.clone(),
             stop: Arc::clone(stop),
             chains: Mutex::default(),
             caches: Caches::default(),
@@ -170,6 +173,12 @@ impl Packs {
     pub fn add_chain(&self, rules: Arc<ChainRules>, missing: Arc<MissingBlocks>) {
         let (chain, backed_up) = (rules.chain, AtomicU64::new(0));
         lock(&self.chains).insert(chain, Arc::new(PackedChain { rules, missing, backed_up }));
+    }
+
+    /// Another auditor's backup may be a trial, and gone tomorrow.
+    #[must_use]
+    pub fn waits_for_backup_of(&self, auditor: &str) -> bool {
+        self.backup == auditor
     }
 
     /// A backup has the chain's blocks up to this height. The caller has compared its header.

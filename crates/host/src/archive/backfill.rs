@@ -28,7 +28,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tributary_chain::Header;
 use tributary_replica::store::StorageFault;
-use tributary_types::{BlockHeight, Hash};
+use tributary_types::{BlockHeight, Hash, TimeMs};
 use tributary_wire::node::{ArchivedBlock, BLOCKS_PER_REPLY_MAX};
 
 use self::search::below;
@@ -37,7 +37,7 @@ use crate::archive::gaps::{GAPS_MAX, Gap, Gaps};
 use crate::archive::missing::{MissingBlocks, MissingRequest};
 use crate::archive::verify::{ChainRules, ForgedBlock};
 use crate::measure::BackfillMetrics;
-use crate::packs::{Adoption, Packs};
+use crate::packs::{Adoption, Downloads, Packs};
 use crate::server::refusals::Refusals;
 
 const REPLY_WAIT_MS_MAX: u64 = 10_000;
@@ -189,12 +189,12 @@ impl<S: BlockSource> Backfill<S> {
     /// A gap of one block if the block's header is here but the rest is damaged.
     async fn damaged(&self, height: BlockHeight) -> Result<Option<Gap>, StorageFault> {
         let (reader, rules) = (Arc::clone(&self.context.reader), Arc::clone(&self.context.rules));
-        blocking(move || {
+        let find = move || {
             let Some(header) = if_available(reader.header(height))? else { return Ok(None) };
             let gap = Gap { low: height, high: height, top: Some(rules.hash(&header)) };
             Ok(if_available(reader.stored(height))?.is_none().then_some(gap))
-        })
-        .await
+        };
+        blocking(|| Downloads::Never.during(find)).await
     }
 
     async fn fill(&mut self, gap: Gap) -> Result<(), StorageFault> {
@@ -211,7 +211,7 @@ impl<S: BlockSource> Backfill<S> {
                 }
             },
         };
-        let lowest = match self.adopt(gap.high, top).await? {
+        let bounds = match self.adopt(gap.high, top).await? {
             Adoption::Adopted { first, parent } => {
                 if let Some(left) = gap.without(gap.high.get() - first.get() + 1, parent) {
                     self.gaps.push_first(left);
@@ -219,13 +219,14 @@ impl<S: BlockSource> Backfill<S> {
                 self.context.missing.tell_fetched(first);
                 return Ok(());
             }
-            Adoption::EndsAt(height) => gap.low.max(height.next()),
-            Adoption::Nothing => gap.low,
+            Adoption::EndsAt(height) => (gap.low.max(height.next()), None),
+            Adoption::OnlyBefore(time) => (gap.low, Some(time)),
+            Adoption::Nothing => (gap.low, None),
         };
         let peers = (self.context.peers)();
         for _ in 0..peers.len() {
             let peer = &peers[self.next_peer % peers.len()];
-            if let Some(left) = self.ask(peer, gap, lowest, top).await? {
+            if let Some(left) = self.ask(peer, gap, bounds, top).await? {
                 self.failures = 0;
                 self.retry_wait_ms = RETRY_WAIT_MS_MIN;
                 if let Some(left) = left {
@@ -244,11 +245,10 @@ impl<S: BlockSource> Backfill<S> {
     }
 
     async fn adopt(&self, high: BlockHeight, top: Hash) -> Result<Adoption, StorageFault> {
-        let (Some(packs), Some(state)) = (self.packs.clone(), &self.state) else {
+        let (Some(packs), Some(state)) = (self.packs.clone(), self.state.clone()) else {
             return Ok(Adoption::Nothing);
         };
-        let (chain, now) = (state.chain, state.time);
-        blocking(move || packs.adopt(chain, (high, top), now)).await
+        blocking(move || packs.adopt(&state, (high, top))).await
     }
 
     /// Narrows a gap to the blocks that are still missing, and finds the hash of its highest
@@ -273,19 +273,20 @@ impl<S: BlockSource> Backfill<S> {
         Ok(above.map_or(GapTop::Unknown, |top| GapTop::Known(narrowed, top)))
     }
 
-    /// Asks one peer for the upper end of a gap, down to `lowest` at most, and stores the blocks if they
-    /// are valid. `None` if the peer gave no valid blocks; else the rest of the gap.
+    /// Asks one peer for the upper end of a gap, down to `lowest` or to the first block before `since`,
+    /// and stores the blocks if they are valid.
+    /// `None` if the peer gave no valid blocks; else the rest of the gap.
     async fn ask(
         &self,
         peer: &S,
         gap: Gap,
-        lowest: BlockHeight,
+        (lowest, since): (BlockHeight, Option<TimeMs>),
         top: Hash,
     ) -> Result<Option<Option<Gap>>, StorageFault> {
         let most = BLOCKS_PER_REPLY_MAX as u64 - 1;
         let low = lowest.max(BlockHeight::new(gap.high.get().saturating_sub(most)));
         let reply = timeout(Duration::from_millis(REPLY_WAIT_MS_MAX), peer.blocks(low..=gap.high));
-        let served = match reply.await {
+        let mut served = match reply.await {
             Ok(Ok(served)) => served,
             Ok(Err(reason)) => {
                 tracing::debug!("no blocks from {}: {reason}", peer.name());
@@ -296,6 +297,9 @@ impl<S: BlockSource> Backfill<S> {
                 return Ok(None);
             }
         };
+        if let Some(first_old) = served.iter().position(|it| Some(it.header.time) < since) {
+            served.truncate(first_old + 1);
+        }
         let Some(parent) = served.last().map(|lowest| lowest.header.parent) else {
             return Ok(None);
         };

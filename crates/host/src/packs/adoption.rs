@@ -4,18 +4,16 @@
 //! hash. They then prove the hash before the pack, so the next lower pack follows. Only heads are read.
 //! A node adopts nothing that its own retention would keep on the disk.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tributary_chain::Header;
 use tributary_ledger::Genesis;
-use tributary_replica::store::StorageFault;
+use tributary_replica::store::{BlockStore as _, StorageFault};
 use tributary_storage::PackId;
 use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
 use tributary_wire::node::BLOCKS_PER_REPLY_MAX;
 
-use super::format::PACK_BLOCKS_MAX;
 use super::{Packs, PacksError, Removal, measure, names};
 use crate::config::NodeConfig;
 use crate::storage::Storage;
@@ -29,12 +27,14 @@ pub enum Adoption {
     Adopted { first: BlockHeight, parent: Hash },
     /// A pack ends at this height. Fetch only the blocks above it.
     EndsAt(BlockHeight),
+    /// Only blocks before this time are adopted. Fetch none below the first of those.
+    OnlyBefore(TimeMs),
     /// No pack ends near, or the store fails.
     Nothing,
 }
 
 /// Returns the height up to which the node's store has a chain's blocks, so that a restore need not copy
-/// them. It records the highest of those packs, and the node adopts the others after its start.
+/// them. It reads the heads of all those packs and records the highest, and the node adopts the others after its start.
 ///
 /// `trusted` is the header that is restored. `hash_at` gives the hash of an ancestor of it.
 ///
@@ -55,18 +55,24 @@ pub fn adopt_for_restore<E: From<PacksError>>(
 }
 
 impl Packs {
-    /// Looks for a pack that ends with the header at `high`, whose hash is `top`. `now` is the time of
-    /// the replica's state.
+    /// Looks for a pack that ends with the header at `high`, whose hash is `top`. `state` is the header
+    /// of the replica's state. Recent blocks never wait for the store.
     ///
     /// # Errors
     /// [`StorageFault`] of this node's own disk.
     pub fn adopt(
         &self,
-        chain: ChainId,
+        state: &Header,
         (high, top): (BlockHeight, Hash),
-        now: TimeMs,
     ) -> Result<Adoption, StorageFault> {
-        match self.try_adopt(chain, (high, top), now) {
+        let Some(keep_ms) = self.keep_ms else { return Ok(Adoption::Nothing) };
+        let (chain, kept_from) = (state.chain, state.time.minus_ms(keep_ms));
+        if high >= state.height
+            || self.local.header(chain, high.next())?.is_some_and(|above| above.time >= kept_from)
+        {
+            return Ok(Adoption::OnlyBefore(kept_from));
+        }
+        match self.try_adopt(chain, (high, top), state.time) {
             Ok(adoption) => Ok(adoption),
             Err(PacksError::Storage(fault)) => Err(fault),
             Err(error) => {
@@ -82,9 +88,6 @@ impl Packs {
         (high, top): (BlockHeight, Hash),
         now: TimeMs,
     ) -> Result<Adoption, PacksError> {
-        if self.keep_ms.is_none() {
-            return Ok(Adoption::Nothing);
-        }
         let low = BlockHeight::new(high.get().saturating_sub(BLOCKS_PER_REPLY_MAX as u64));
         let mut near = Vec::new();
         for folder in names::folder_of(low)..=names::folder_of(high) {
@@ -120,44 +123,66 @@ impl Packs {
         if self.keep_ms.is_none() {
             return Ok(BlockHeight::new(0));
         }
-        let complete = self.complete_up_to(trusted)?;
-        for folder in (0..=names::folder_of(complete)).rev() {
+        self.check_store()?;
+        let mut end = trusted.height;
+        for folder in (0..=names::folder_of(end)).rev() {
             let mut packs = self.listed(trusted.chain, folder)?.1.clone();
-            packs.retain(|pack| pack.last <= complete && self.is_old(pack, trusted.time));
+            packs.retain(|pack| self.is_old(pack, trusted.time));
             packs.sort_by_key(|pack| pack.last);
             for pack in packs.iter().rev() {
-                if hash_at(pack.last)? == pack.hash && self.record_adopted(pack)?.is_some() {
-                    return Ok(pack.last);
+                if pack.last >= end || hash_at(pack.last)? != pack.hash {
+                    continue;
+                }
+                match self.highest_hole(pack)? {
+                    Some(hole) => end = hole,
+                    None if self.record_adopted(pack)?.is_some() => return Ok(pack.last),
+                    None => {}
                 }
             }
         }
         Ok(BlockHeight::new(0))
     }
 
-    /// The highest height below `trusted` to which the names of packs lead from block 1 without a gap.
-    fn complete_up_to(&self, trusted: &Header) -> Result<BlockHeight, PacksError> {
-        // Where a further pack can join.
-        let (mut ends, mut complete) = (BTreeSet::from([0]), 0);
-        for folder in 0..=names::folder_of(trusted.height) {
-            let start = (folder * names::HEIGHTS_PER_FOLDER).saturating_sub(PACK_BLOCKS_MAX);
-            ends = ends.split_off(&start);
-            if ends.is_empty() {
-                break;
-            }
-            // Names are sorted by their first height.
-            for pack in &self.listed(trusted.chain, folder)?.1 {
-                if pack.last < trusted.height && ends.contains(&(pack.first.get() - 1)) {
-                    ends.insert(pack.last.get());
-                    complete = complete.max(pack.last.get());
+    /// Follows the heads from `top` down to block 1. Returns the last height of the first pack that is
+    /// missing or damaged.
+    fn highest_hole(&self, top: &PackId) -> Result<Option<BlockHeight>, PacksError> {
+        let mut pack = *top;
+        loop {
+            let parent = match self.parent_of(&pack) {
+                Ok(parent) => parent,
+                Err(error) => {
+                    // The fault is the pack's only if the store still works.
+                    self.check_store()?;
+                    tracing::warn!("the blocks from this pack on are copied: {error}");
+                    return Ok(Some(pack.last));
                 }
+            };
+            let below = BlockHeight::new(pack.first.get() - 1);
+            if below.get() == 0 {
+                return Ok(None);
+            }
+            let listed = self.listed(pack.chain, names::folder_of(below))?;
+            match listed.1.iter().find(|it| (it.last, it.hash) == (below, parent)) {
+                Some(next) => pack = *next,
+                None => return Ok(Some(below)),
             }
         }
-        Ok(BlockHeight::new(complete))
+    }
+
+    /// Verifies a pack's head and its length, and returns the hash before it.
+    fn parent_of(&self, pack: &PackId) -> Result<Hash, PacksError> {
+        let reader = self.reader(pack, &self.remote);
+        let (outline, size) =
+            (reader.outline()?, self.remote.size(&names::of(&self.cluster, pack))?);
+        if size < Some(outline.bytes) {
+            return Err(reader.damaged("it is cut short"));
+        }
+        Ok(outline.parent)
     }
 
     /// Returns the hash before the pack, or `None` if a recorded pack has some of its heights.
     fn record_adopted(&self, pack: &PackId) -> Result<Option<Hash>, PacksError> {
-        let parent = self.reader(pack, &self.remote).outline()?.parent;
+        let parent = self.parent_of(pack)?;
         self.database.note_removed_blocks()?;
         let is_recorded = self.index.record(pack)?;
         if is_recorded {

@@ -26,8 +26,10 @@ pub enum PacksError {
     Damaged { place: String, reason: String },
     #[error("block {height} of chain {chain} is not on this disk")]
     LacksBlock { chain: ChainId, height: BlockHeight },
-    #[error("blocks of chain {chain} have waited {hours} hours for a backup, and stay on the disk")]
-    NoBackup { chain: ChainId, hours: u64 },
+    #[error(
+        "blocks of chain {chain} have waited {hours} hours for a backup by the auditor {auditor:?}"
+    )]
+    NoBackup { chain: ChainId, hours: u64, auditor: String },
     /// See [`super::Downloads::Never`].
     #[error("the block must be downloaded")]
     NotDownloaded,

@@ -54,6 +54,8 @@ pub struct Outline {
     /// The hash of the header before the pack.
     pub parent: Hash,
     pub frames: Vec<FramePlace>,
+    /// Of the whole pack.
+    pub bytes: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -194,7 +196,7 @@ impl PackReader<'_> {
         if offset > PACK_BYTES_MAX {
             return Err(self.damaged(format!("it is said to have {offset} bytes")));
         }
-        Ok(Outline { parent, frames: places })
+        Ok(Outline { parent, frames: places, bytes: offset })
     }
 
     pub fn frame(&self, place: &FramePlace) -> Result<Frame, PacksError> {

@@ -61,7 +61,7 @@ impl Packs {
         let pack = match found {
             Ok(pack) => pack,
             Err(Obstacle::Backup) if hours >= BACKUP_WAIT_HOURS_MAX => {
-                return Err(PacksError::NoBackup { chain, hours });
+                return Err(PacksError::NoBackup { chain, hours, auditor: self.backup.clone() });
             }
             Err(_) => return Ok(false),
         };

@@ -24,9 +24,17 @@ pub struct PackSettings {
     /// windows always stay. If it is not set, blocks are uploaded, and none is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep_hours: Option<u32>,
+    /// The name in the certificate of the auditor that takes the backup. Blocks wait for its runs, and
+    /// for those of no other auditor.
+    #[serde(default = "default_backup")]
+    pub backup: String,
     /// Bytes of blocks in one pack, before compression. All users of a store need the same value.
     #[serde(default = "default_pack_bytes")]
     pub pack_bytes: u64,
+}
+
+fn default_backup() -> String {
+    "backup".to_owned()
 }
 
 const fn default_pack_bytes() -> u64 {

@@ -26,7 +26,7 @@ use crate::archive::verify::stored;
 const CHAIN: ChainId = ChainId::new(1);
 /// Ten of the sample blocks, which are a second apart.
 const BLOCKS_PER_PACK: u64 = 10;
-const KEEP_MS: u64 = 15_000;
+const KEEP_MS: u64 = 14_000;
 
 fn at(height: u64) -> BlockHeight {
     BlockHeight::new(height)
@@ -68,7 +68,8 @@ impl Node {
         let key = folder.path().join("key");
         fs::write(&key, digit.to_string().repeat(64)).unwrap();
         let pack_bytes = BLOCKS_PER_PACK * format::weight(&stored(&chain(1)[0]));
-        let settings = PackSettings { store: store.into(), key, keep_hours: None, pack_bytes };
+        let (store, backup) = (store.into(), String::new());
+        let settings = PackSettings { store, key, keep_hours: None, backup, pack_bytes };
         let database =
             Database::open(&folder.path().join("data"), DatabaseLimits::default()).unwrap();
         let packs = Packs::new(&settings, &database, Hash::ZERO, keep_ms, &Arc::default()).unwrap();

@@ -194,7 +194,7 @@ impl Server {
             }
             NodeRequest::Blocks { chain, from, to } => self.blocks(caller, chain, from, to).await,
             NodeRequest::BackedUp { chain, height, header } => {
-                self.backed_up(chain, height, header).await
+                self.backed_up(caller, chain, height, header).await
             }
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }

@@ -43,12 +43,14 @@ impl Server {
     /// A backup of another cluster or epoch has other headers, and must not let blocks be removed.
     pub(super) async fn backed_up(
         &self,
+        caller: &Identity,
         chain: ChainId,
         height: BlockHeight,
         hash: Hash,
     ) -> Result<NodeReply, NodeError> {
         let handle = self.chain(chain)?;
-        let Some(packs) = self.packs.as_ref().filter(|_| height.get() > 0) else {
+        let packs = self.packs.as_ref().filter(|it| it.waits_for_backup_of(&caller.name));
+        let Some(packs) = packs.filter(|_| height.get() > 0) else {
             return Ok(NodeReply::BackedUp);
         };
         let reader = Arc::clone(&handle.reader);

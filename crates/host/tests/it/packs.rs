@@ -17,7 +17,7 @@ use tributary_wire::history::HistoryEnd;
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{AnswerValue, EventsFrom, Query};
 
-use crate::cluster::{CHAIN, Cluster, eventually, now};
+use crate::cluster::{CHAIN, Cluster, Peer, eventually, now};
 use crate::payments::{batch, customer, fresh_id_at, open_and_issue, transfer};
 
 const WINDOW_BACK_MS: u64 = 3_000;
@@ -35,7 +35,8 @@ fn cluster(replicas: u16, with_store: usize) -> Cluster {
     let key = cluster.dir.path().join("packs.key");
     fs::write(&key, "7".repeat(64)).unwrap();
     let store = store(&cluster).as_path().into();
-    let settings = PackSettings { store, key, keep_hours: Some(0), pack_bytes: 4_096 };
+    let backup = "test".to_owned();
+    let settings = PackSettings { store, key, keep_hours: Some(0), backup, pack_bytes: 4_096 };
     cluster.packs = (0..with_store).map(|node| (node, settings.clone())).collect();
     (0..replicas.into()).for_each(|node| cluster.start(node));
     cluster.wait_until_ready();
@@ -157,7 +158,13 @@ fn old_reads_are_answered_from_the_store_or_are_unavailable() {
     assert!(matches!(tell(last), Ok(NodeReply::Error(NodeError::Refused(_)))));
     let future = tell(BlockHeight::new(u64::MAX));
     assert!(matches!(future, Ok(NodeReply::Error(NodeError::Unavailable(_)))), "{future:?}");
-    drop(auditor);
+    let trial = Peer { cluster: &cluster, link: cluster.link_as(Role::Auditor, "trial", 0) };
+    let header = whole[0].header.hash(&cluster.genesis.hash());
+    for header in [header, Hash::ZERO] {
+        let told = trial.ask(&NodeRequest::BackedUp { chain: CHAIN, height: last, header });
+        assert_eq!(told, Ok(NodeReply::BackedUp), "another auditor's report is ignored");
+    }
+    drop((auditor, trial));
     assert_eq!(lowest(&mut cluster, 0), BlockHeight::new(1));
 
     remove(&mut cluster, 0, paid[11].1, last);

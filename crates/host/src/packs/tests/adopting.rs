@@ -144,7 +144,13 @@ async fn a_restore_copies_only_the_blocks_above_the_packs_of_its_own_chain() {
     assert_eq!(restore(&new(), &restored(66)), Ok(20));
     assert_eq!(restore(&Node::new(store.path(), None), &blocks), Ok(0));
     let stranger = Node::with_key(store.path(), Some(KEEP_MS), '2');
-    assert!(restore(&stranger, &blocks).unwrap_err().contains("cannot be decrypted"));
-    fs::remove_file(&files(store.path())[2]).unwrap();
-    assert_eq!(restore(&new(), &blocks), Ok(20), "the backup must fill the gap");
+    assert!(restore(&stranger, &blocks).unwrap_err().contains("another key"));
+    let files = files(store.path());
+    fs::write(&files[3], "no pack at all").unwrap();
+    assert_eq!(restore(&new(), &blocks), Ok(30));
+    fs::remove_file(&files[2]).unwrap();
+    assert_eq!(restore(&new(), &chain(66)), Ok(20), "the backup must fill the gap");
+    let content = fs::read(&files[1]).unwrap();
+    fs::write(&files[1], &content[..content.len() - 1]).unwrap();
+    assert_eq!(restore(&new(), &blocks), Ok(10));
 }
