@@ -7,7 +7,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use tributary_client::{AssetId, Client, ClientConfig};
+use tributary_client::{
+    Amount, AssetId, Client, ClientConfig, Key, PaymentDraft, PaymentId, Request, Verdict,
+    wall_clock,
+};
 use tributary_service::Topology;
 
 use crate::backup::Vault;
@@ -45,15 +48,37 @@ fn wait_for_same(cluster: &Cluster, line: &str) {
     });
 }
 
-/// Reads with the SDK, by a `client.toml` that names the observer, and verifies the proof.
-fn proved_balance(cluster: &Cluster, name: &str, wait: Duration) -> Result<String, String> {
+/// A `client.toml` that names the observer.
+fn observer_config(cluster: &Cluster) -> ClientConfig {
     let file = |name| cluster.path().join(name);
     let address = Topology::load(&file("topology.toml")).expect("read").observers[0].address;
     let usual = std::fs::read_to_string(file("client.toml")).expect("read");
     let usual: Vec<_> = usual.lines().filter(|line| !line.starts_with("routers")).collect();
     let text = format!("routers = ['{address}']\nobserver = 'observer'\n{}", usual.join("\n"));
     std::fs::write(file("reports.toml"), text).expect("written");
-    let config = ClientConfig::load(&file("reports.toml")).expect("valid");
+    ClientConfig::load(&file("reports.toml")).expect("valid")
+}
+
+/// The observer's verdicts on a payment whose id has long expired, without a key and with one.
+fn verdicts_on_expired(cluster: &Cluster) -> [Verdict; 2] {
+    tokio::runtime::Runtime::new().expect("threads").block_on(async {
+        let client = Client::connect(observer_config(cluster)).await.expect("connected");
+        let (asset, [payer, payee]) =
+            (AssetId::new(1), ["c1", "m1"].map(|it| it.parse().expect("a name")));
+        let (payer, payee) =
+            (client.place_user(&payer, asset), client.place_merchant(&payee, asset));
+        let old = PaymentId::of_bits(wall_clock().minus_ms(3_600_000), 1);
+        let plain =
+            Request::from(PaymentDraft::between(payer, payee, Amount::new(1), asset)).with_id(old);
+        let keyed = plain.clone().with_key(Key::new("order-8").expect("a key"));
+        [client.status(plain).await, client.status(keyed).await]
+            .map(|it| it.expect("a report").verdict)
+    })
+}
+
+/// Reads from the observer with the SDK, and verifies the proof.
+fn proved_balance(cluster: &Cluster, name: &str, wait: Duration) -> Result<String, String> {
+    let config = observer_config(cluster);
     tokio::runtime::Runtime::new().expect("threads").block_on(async {
         let client = Client::connect(config).await.expect("connected").with_own_checks();
         let account = client.place_user(&name.parse().expect("a name"), AssetId::new(1));
@@ -126,9 +151,16 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
         cluster.says(&format!("proofs verify {proof}"), 0, &[]);
     }
     assert_eq!(proved_balance(&cluster, "c1", LIMIT).as_deref(), Ok("700"));
+    let verdicts = verdicts_on_expired(&cluster);
+    assert!(matches!(verdicts, [Verdict::NeverExecuted, Verdict::NotSeen { .. }]), "{verdicts:?}");
     cluster.says("--observer pay c1 m1 1.00", 1, &["an observer only answers reads"]);
     cluster.says(
         "--observer withdrawals create --merchant m1 1.00 --key w1",
+        1,
+        &["not an observer"],
+    );
+    cluster.says(
+        "--observer clearing windows 1 --currency GBP --output pacs.009",
         1,
         &["not an observer"],
     );

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use tributary_client::{AssetEntry, Schedule, WindowError, WindowReport};
 use tributary_reports::clearing::{
-    AWAITS_WIRES, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
+    AWAITS_WIRES, NEEDS_ROUTER, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
 };
 
 use super::context::ClearingContext;
@@ -69,6 +69,7 @@ pub(super) async fn show(
     number: u64,
     proof_file: Option<&Path>,
 ) -> Result<()> {
+    ensure!(context.format != Format::Pacs009 || context.client.observer().is_none(), NEEDS_ROUTER);
     let scheme = context.scheme().await?;
     let asset = scheme.asset.clone();
     if context.client.clearing().awaited_wires(&scheme).await?.is_some() {

@@ -14,6 +14,10 @@ use crate::{Cell, InstitutionNames, cells};
 pub const AWAITS_WIRES: &str = "the cluster was restored: until the agent has entered its wires again \
     and resumed, a transfer that looks open may have been wired already";
 
+/// An observer that is behind would order a transfer again that was wired meanwhile.
+pub const NEEDS_ROUTER: &str =
+    "orders to a bank need the newest state: ask a router, not an observer";
+
 pub const WINDOW_COLUMNS: &[&str] = &[
     "window",
     "currency",

@@ -77,7 +77,9 @@ impl Client {
                 }
             }
             let (_, chain, found) = candidates.swap_remove(0);
-            let verdict = match answer.time > until {
+            // A repetition under another id can have used the key in a block that an observer lacks.
+            let may_lack_key = client.observer().is_some() && request.terms().key.is_some();
+            let verdict = match answer.time > until && !may_lack_key {
                 true => Verdict::NeverExecuted,
                 false => Verdict::NotSeen { until, chains: vec![chain] },
             };

@@ -8,7 +8,7 @@ use tributary_client::{Amount, AssetCode, Balance, ChainId, WindowReport, Window
 use tributary_reports::Cell;
 use tributary_reports::InstitutionNames;
 use tributary_reports::clearing::{
-    AWAITS_WIRES, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
+    AWAITS_WIRES, NEEDS_ROUTER, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
 };
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
@@ -161,6 +161,9 @@ pub async fn get_window(
         Format::Csv => {
             let rows = window_rows(&report, asset, &names);
             ("text/csv; charset=utf-8", "csv", csv(&rows))
+        }
+        Format::Pacs009 if client.observer().is_some() => {
+            return Err(Code::InvalidRequest.because(NEEDS_ROUTER).at("format"));
         }
         Format::Pacs009 => {
             if client.clearing().awaited_wires(&scheme).await?.is_some() {
