@@ -61,7 +61,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
 
 fn head(store: &ObjectStore) -> Result<Option<Head>> {
     match Warehouse::open(store) {
-        Err(WarehouseError::Empty) => Ok(None),
+        Err(WarehouseError::Empty(_)) => Ok(None),
         opened => Ok(opened?.summary().heads.remove(&CHAIN)),
     }
 }
