@@ -31,10 +31,10 @@ const COMPLETIONS: [(&str, &str); 3] = [
 const UNIT: &str = "tributary@.service";
 const BACKUP_UNIT: &str = "tributary-backup.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
-const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
+const GUIDES: [&str; 5] = ["README.md", "BACKUP.md", "MONITORING.md", "OLD-BLOCKS.md", "SIZING.md"];
 /// What an operator needs of `docs`.
-const PAGES: [&str; 5] =
-    ["DATABASE.md", "UPGRADING.md", "VERIFIER.md", "WAREHOUSE.md", "reference"];
+const PAGES: [&str; 6] =
+    ["DATABASE.md", "OBSERVER.md", "UPGRADING.md", "VERIFIER.md", "WAREHOUSE.md", "reference"];
 const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
