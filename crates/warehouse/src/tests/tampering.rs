@@ -154,12 +154,14 @@ fn a_false_stage_with_fitting_movements_is_found() {
     let mut run = Workload::new(0);
     run.pay(run.users[0], run.users[4], 70, None);
     run.settle();
-    for (true_stage, false_stage) in [
-        (Stage::Decided, Stage::Credited),
-        (Stage::Decided, Stage::Submitted),
-        (Stage::Decided, Stage::Arrived),
+    for (arrival, decision) in [
+        (Stage::Arrived, Stage::Credited),
         (Stage::Arrived, Stage::Submitted),
-        (Stage::Arrived, Stage::Decided),
+        (Stage::Arrived, Stage::Arrived),
+        (Stage::Submitted, Stage::Decided),
+        (Stage::Decided, Stage::Decided),
+        // This would pay the transfer twice, and the sum over all accounts would stay zero.
+        (Stage::Submitted, Stage::Credited),
     ] {
         let site = Site::new(&run.cluster.genesis);
         commit(&mut site.writer(), &mut run.cluster);
@@ -170,10 +172,13 @@ fn a_false_stage_with_fitting_movements_is_found() {
             for block in blocks {
                 let parts = (&block.header, &block.body, &block.outcomes);
                 let mut rows = BlockRows::of(parts, &cluster, &mut received).unwrap();
-                rows.outcomes
-                    .iter_mut()
-                    .filter(|it| it.stage == true_stage)
-                    .for_each(|it| it.stage = false_stage);
+                for outcome in &mut rows.outcomes {
+                    outcome.stage = match outcome.stage {
+                        Stage::Arrived => arrival,
+                        Stage::Decided => decision,
+                        other => other,
+                    };
+                }
                 rows.render(&cluster, &mut rendered);
             }
             for file in
@@ -184,7 +189,7 @@ fn a_false_stage_with_fitting_movements_is_found() {
                 }
             }
         }
-        assert!(!forged_site.verify().findings.is_empty(), "{true_stage:?} as {false_stage:?}");
+        assert!(!forged_site.verify().findings.is_empty(), "{arrival:?} and {decision:?}");
     }
 }
 

@@ -42,12 +42,16 @@ struct Chain<'a> {
 
 pub(super) fn check_blocks(files: &Files<'_>, trust: &Trust, report: &mut Report) -> Result<()> {
     let (cluster, heads) = (files.state.last.cluster, &files.state.contents.heads);
-    let (mut stages, mut sources) = (Stages::default(), Sources::new(heads, &trust.epochs));
+    let (mut stages, mut sources) = (
+        Stages::new(trust.genesis.parameters.id_window_back_ms),
+        Sources::new(heads, &trust.epochs),
+    );
     let mut names = Names::default();
     let mut name_rows = Comparison::new(NAME_TABLES.map(|table| Cursor::new(files, table, None)));
     names.add_genesis(&trust.genesis, &mut name_rows);
     let (mut chains, mut is_whole) = (Chain::all(files), true);
     while let Some((index, chain)) = chains.iter_mut().enumerate().min_by_key(|(_, it)| it.last.1) {
+        stages.advance(chain.last.1);
         let checked = chain.next_block(&cluster).and_then(|block| {
             let Some(block) = block else { return chain.finish(trust).map(|()| false) };
             names.add_block(&block, &mut name_rows);

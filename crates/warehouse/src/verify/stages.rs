@@ -2,10 +2,12 @@
 //!
 //! It follows from the other outcomes. A decision needs a pending outcome before it on its chain. A
 //! transfer that is decided as committed needs an arrival on another chain, and an arrival needs a transfer.
+//! And a transfer is submitted with success only once, so that no arrival passes for a second one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tributary_types::{ChainId, Encode as _, Link, PaymentKind};
+use tributary_types::payment::Payment;
+use tributary_types::{ChainId, Encode as _, Link, PaymentId, PaymentKind, TimeMs};
 
 use super::report::Report;
 use crate::error::{Result, damaged};
@@ -16,8 +18,11 @@ use crate::rows::place::Place;
 /// The bytes of a record.
 type Record = Vec<u8>;
 
-#[derive(Default)]
 pub(super) struct Stages {
+    /// How long after the time in its id a chain accepts a payment.
+    window_ms: u64,
+    /// The transfers that were debited, by id and accounts, as long as a chain could accept their ids.
+    debited: BTreeSet<(PaymentId, [u128; 2])>,
     /// Refunds and transfers, each with whether it is a transfer.
     pending: BTreeMap<(ChainId, Record), bool>,
     /// Committed transfers with only an arrival, or only a decision.
@@ -32,6 +37,18 @@ struct Unmatched {
 }
 
 impl Stages {
+    pub(super) fn new(window_ms: u64) -> Self {
+        let (debited, pending, unmatched) = Default::default();
+        Self { window_ms, debited, pending, unmatched }
+    }
+
+    /// No block that is still to come, of any chain, is from before this time.
+    pub(super) fn advance(&mut self, time: TimeMs) {
+        while self.debited.first().is_some_and(|(id, _)| id.time().plus_ms(self.window_ms) < time) {
+            self.debited.pop_first();
+        }
+    }
+
     pub(super) fn check(&mut self, block: &BlockRows, is_covered: bool) -> Result<()> {
         let place = Place::of(&block.header);
         let last_operation = block.operations.last().map(|it| it.ordinal);
@@ -63,6 +80,12 @@ impl Stages {
         report.transfers_under_way += in_transit.len() as u64;
     }
 
+    /// Whether a transfer can be debited at this time: for the first time, and within its id's window.
+    fn debit(&mut self, payment: &Payment, time: TimeMs) -> bool {
+        time <= payment.id.time().plus_ms(self.window_ms)
+            && self.debited.insert((payment.id, [payment.debit.get(), payment.credit.get()]))
+    }
+
     /// Whether the outcome can have its stage.
     fn take(&mut self, outcome: &Outcome, place: Place, is_covered: bool) -> bool {
         let &Outcome { record, receipt, stage, .. } = outcome;
@@ -79,6 +102,9 @@ impl Stages {
         let (was_pending, is_paid) = (self.pending.contains_key(&key), code.is_committed());
         let is_returned = code.is_refused() && !receipt.previous_debit.is_none();
         let fits = match stage {
+            Stage::Submitted if is_transfer && outcome.is_accepted() => {
+                self.debit(&payment, place.time)
+            }
             Stage::Submitted => !(was_pending && is_paid || is_returned),
             Stage::Leg => false,
             Stage::Decided if is_transfer && !is_paid => was_pending && is_returned,
