@@ -4,16 +4,17 @@
 //! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
 //! caused, and the arrival of a transfer, which the payer's chain reports.
 
-use tributary_chain::Message;
 use tributary_decisions::rights::Reader;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{AccountId, BlockHeight, PaymentKind, PaymentRecord, Position};
+use tributary_types::{AccountId, BlockHeight, PaymentKind, Position};
 use tributary_wire::query::{Events, EventsFrom, HistoryEntry};
 
+use crate::archive::arrivals::Arrivals;
 use crate::archive::block::Block;
 use crate::archive::blocks::BlockReader;
 use crate::archive::history::{self, ReadError};
+use crate::archive::search::IdWindow;
 use crate::packs::Downloads;
 
 /// A page ends after the block that reaches one of these, even if it has no event.
@@ -27,6 +28,8 @@ pub fn page(
     from: EventsFrom,
     last: BlockHeight,
     limit: usize,
+    window: IdWindow,
+    is_wanted: &dyn Fn() -> bool,
 ) -> Result<Events, ReadError> {
     let start_of = |height| Position::new(height, 0).expect("no chain has 2^40 blocks");
     let first = match from {
@@ -54,7 +57,8 @@ pub fn page(
         if blocks >= BLOCKS_PER_PAGE_MAX || outcomes >= OUTCOMES_PER_PAGE_MAX || is_late {
             return Ok(Events { more_from: Some(time), ..page });
         }
-        for entry in events(&block, of, page.next.index()) {
+        let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
+        for entry in events(&block, arrivals, of, page.next.index()) {
             if page.entries.len() == limit {
                 return Ok(Events { next: entry.position, more_from: Some(time), ..page });
             }
@@ -66,8 +70,12 @@ pub fn page(
     Ok(page)
 }
 
-fn events(block: &Block, of: Reader, first: u32) -> impl Iterator<Item = HistoryEntry> {
-    let arrivals = arrivals(block);
+fn events(
+    block: &Block,
+    arrivals: Arrivals,
+    of: Reader,
+    first: u32,
+) -> impl Iterator<Item = HistoryEntry> {
     let outcomes = (first..).map_while(|index| Some((index, block.outcome(index)?)));
     outcomes.filter_map(move |(index, (subject, receipt))| {
         let Subject::Payment(record) = subject else { return None };
@@ -84,9 +92,8 @@ fn events(block: &Block, of: Reader, first: u32) -> impl Iterator<Item = History
         }
         // A payee hears of a refusal only if it has heard that the payment was pending.
         let concerns_payee = is_late || !receipt.code.is_refused();
-        let is_arrival = is_late
-            && payment.kind == PaymentKind::Transfer
-            && arrivals.binary_search(&key(record)).is_ok();
+        let is_arrival =
+            is_late && payment.kind == PaymentKind::Transfer && arrivals.contains(record);
         let is_event = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
         let (position, time) = (block.position(index as usize)?, block.header.time);
         (is_event && !is_arrival).then_some(HistoryEntry {
@@ -96,24 +103,6 @@ fn events(block: &Block, of: Reader, first: u32) -> impl Iterator<Item = History
             receipt: *receipt,
         })
     })
-}
-
-/// The transfers that other chains sent, ascending.
-fn arrivals(block: &Block) -> Vec<([u8; 16], [u128; 2])> {
-    let messages = block.body.deliveries.iter().flat_map(|delivery| &delivery.messages);
-    let mut keys: Vec<_> = messages
-        .filter_map(|message| match message {
-            Message::Transfer(transfer) => Some(key(&transfer.payment)),
-            _ => None,
-        })
-        .collect();
-    keys.sort_unstable();
-    keys
-}
-
-/// Payers on different chains can use the same id.
-const fn key(record: &PaymentRecord) -> ([u8; 16], [u128; 2]) {
-    (*record.id_bytes(), record.account_numbers())
 }
 
 /// The reader that covers this one account, of whatever class.
@@ -130,6 +119,18 @@ mod tests {
     use crate::archive::block::samples::{account, committed, pending, replica_with, stored_block};
 
     const LAST: BlockHeight = BlockHeight::new(3);
+
+    fn page(
+        reader: &BlockReader,
+        of: Reader,
+        from: EventsFrom,
+        last: BlockHeight,
+        limit: usize,
+    ) -> Result<Events, ReadError> {
+        super::page(reader, of, from, last, limit, IdWindow { back_ms: 100, ahead_ms: 20 }, &|| {
+            true
+        })
+    }
 
     fn reader() -> BlockReader {
         let id = |number| PaymentId::new(TimeMs::new(1), [number; 10]);

@@ -8,6 +8,7 @@
 //! stored. [`backfill`] fetches the blocks that a replica never executed because a snapshot took it
 //! past them. [`marks`] let a read of an account's history begin in the past.
 
+pub mod arrivals;
 pub mod backfill;
 pub mod block;
 pub mod blocks;

@@ -96,6 +96,20 @@ impl<'a> Search<'a> {
         Ok(first.map_or(latest, |hit| hit.position).height())
     }
 
+    /// Whether this payment was submitted here up to `last`, and had to wait.
+    ///
+    /// # Errors
+    /// As [`Search::run`].
+    pub fn was_pending(
+        &self,
+        record: &PaymentRecord,
+        window: IdWindow,
+        last: BlockHeight,
+    ) -> Result<bool, ReadError> {
+        let first = self.first_outcome(window, last)?;
+        Ok(first.is_some_and(|hit| hit.code.is_pending() && hit.payment == Some(*record)))
+    }
+
     /// Searches from the id's own time outward. A submitted item goes before one that arrived from
     /// another chain.
     fn first_outcome(&self, window: IdWindow, last: BlockHeight) -> Result<Option<Hit>, ReadError> {

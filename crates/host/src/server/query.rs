@@ -153,8 +153,11 @@ impl Queries {
     ) -> Result<(AsOf, AnswerValue), NodeError> {
         let (as_of, blocks) = (newest(chain, query).await?, chain.reader.clone());
         let limit = limit.min(PAGE_ENTRIES_MAX) as usize;
-        let read = move |_: &_| events::page(&blocks, reader, from, as_of.height, limit);
-        Ok((as_of, AnswerValue::Events(self.archive.run(chain, read).await?)))
+        let (last, window) = (as_of.height, self.window);
+        let page = self.archive.run(chain, move |wanted| {
+            events::page(&blocks, reader, from, last, limit, window, &|| wanted.is_wanted())
+        });
+        Ok((as_of, AnswerValue::Events(page.await?)))
     }
 
     async fn voided_holds(
