@@ -3,20 +3,21 @@
 mod cache;
 pub mod duckdb;
 mod report;
+mod selection;
 mod snapshot;
 mod views;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use tributary_client::{Hash, load_genesis};
 use tributary_objects::{Location, ObjectStore};
-use tributary_reports::times::parse_start;
-use tributary_warehouse::{Day, Warehouse};
+use tributary_warehouse::Warehouse;
 
 use self::duckdb::DuckDb;
+pub use self::selection::Selection;
 pub use self::snapshot::Source;
 use crate::cluster::layout::Layout;
 use crate::exit::{self, WrongUsage};
@@ -58,20 +59,6 @@ enum WarehouseCommand {
         #[arg(long, value_name = "HASH")]
         known_entry: Option<Hash>,
     },
-}
-
-/// Which files a query reads.
-#[derive(Debug, Clone, Default, Args)]
-pub struct Selection {
-    /// The first day (2026-03-01, in UTC) of the tables that have days.
-    #[arg(long, value_name = "DAY", value_parser = parse_day)]
-    from: Option<Day>,
-    /// Their last day, which is included.
-    #[arg(long, value_name = "DAY", value_parser = parse_day)]
-    to: Option<Day>,
-    /// Where copies of a bucket's files are kept. By default ~/.cache/tributary/warehouse.
-    #[arg(long, value_name = "DIR")]
-    cache: Option<PathBuf>,
 }
 
 pub async fn run(
@@ -130,9 +117,4 @@ fn local_store(layout: &Layout) -> Result<Location> {
         );
     }
     Ok(Location::Directory(path))
-}
-
-fn parse_day(text: &str) -> Result<Day> {
-    let start = parse_start(text).ok().filter(|time| Day::of(*time).start() == *time);
-    start.map(Day::of).context("write a day as 2026-03-01")
 }

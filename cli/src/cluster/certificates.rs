@@ -17,6 +17,8 @@ use tributary_transport::{Identity, Role};
 use super::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use super::layout::{INSTITUTION, Layout, Process, ProcessRole, processes};
 use super::members::LocalMember;
+use crate::exit::tell;
+use crate::output::quoted;
 
 pub const VALIDITY_DAYS: u32 = 365;
 /// The command line uses the certificate of this front-end.
@@ -77,7 +79,7 @@ pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
     }
     identities.iter().try_for_each(|identity| issue(&layout, &topology, identity, days))?;
     let observers = identities.iter().filter(|it| it.role == Role::Auditor);
-    observers.for_each(|it| _ = super::observer::ask_for_resolution(&layout, &topology, &it.name));
+    observers.for_each(|it| _ = ask_for_resolution(&layout, &topology, &it.name));
     Ok(())
 }
 
@@ -154,4 +156,23 @@ fn issue(
     keep_copy(&own.ca(), identity, &issued.certificate_pem)?;
     replace(&directory.join("key.pem"), &issued.key_pem, PRIVATE_MODE)?;
     replace(&directory.join("certificate.pem"), &issued.certificate_pem, PUBLIC_MODE)
+}
+
+pub fn of_observer(layout: &Layout, name: &str) -> PathBuf {
+    layout.process(name).join("certificate.pem")
+}
+
+/// Under a charter, says how the observer's new key gets its rights. Returns whether there is one.
+pub fn ask_for_resolution(layout: &Layout, topology: &Topology, name: &str) -> bool {
+    let first = LocalMember::all(layout, topology).into_iter().next();
+    let own = first.map_or_else(|| layout.root().to_owned(), |it| it.directory(layout));
+    let has_charter = Layout::new(&own).member().exists();
+    if has_charter {
+        let (own, file) = (quoted(own), quoted(of_observer(layout, name)));
+        tell(&format!(
+            "Under a charter, {name} needs: tributary --cluster {own} propose -- charter \
+             add-auditor {file}"
+        ));
+    }
+    has_charter
 }

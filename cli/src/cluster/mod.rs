@@ -29,10 +29,8 @@ use crate::output::Format;
 use arguments::{ClusterCommand, UpArguments};
 use layout::{Layout, SUPERVISOR};
 use members::LocalMember;
-use processes::{POLL, is_supervised};
+use processes::{POLL, READY_WAIT, is_supervised};
 
-/// Time limit until every process of a starting cluster is ready.
-const READY_WAIT: Duration = Duration::from_secs(60);
 const STOP_WAIT: Duration = Duration::from_secs(60);
 
 /// `required` ends the program if no directory is given.
@@ -85,7 +83,8 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
         let topology = Topology::load(&layout.topology())?;
         let members = LocalMember::all(&layout, &topology);
         let directories: Vec<_> = members.iter().map(|member| member.directory(&layout)).collect();
-        let auditors = topology.observers.iter().map(|it| observer::certificate(&layout, &it.name));
+        let auditors =
+            topology.observers.iter().map(|it| certificates::of_observer(&layout, &it.name));
         let adopted = adopt_locally(&directories, requirements, auditors.collect()).await;
         adopted.context("the cluster runs, but has no charter")?;
     }

@@ -1,7 +1,6 @@
 //! The observer of a local cluster, which `cluster up --warehouse` adds.
 
 use std::fs::{self, File};
-use std::path::PathBuf;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
@@ -10,12 +9,10 @@ use tributary_service::topology::ObserverEntry;
 
 use super::files::{PUBLIC_MODE, read, replace};
 use super::layout::{Layout, ProcessRole, processes};
-use super::members::LocalMember;
 use super::ports::FreePorts;
-use super::processes::POLL;
-use super::{READY_WAIT, certificates, create, status};
+use super::processes::{POLL, READY_WAIT};
+use super::{certificates, create, status};
 use crate::exit::tell;
-use crate::output::quoted;
 
 const NAME: &str = "observer";
 
@@ -45,26 +42,7 @@ pub fn add(layout: &Layout) -> Result<bool> {
     fs::create_dir_all(layout.warehouse())?;
     drop(ports);
     replace(&layout.topology(), &toml::to_string_pretty(&topology)?, PUBLIC_MODE)?;
-    Ok(ask_for_resolution(layout, &topology, NAME))
-}
-
-pub fn certificate(layout: &Layout, name: &str) -> PathBuf {
-    layout.process(name).join("certificate.pem")
-}
-
-/// Under a charter, says how the observer's new key gets its rights. Returns whether there is one.
-pub fn ask_for_resolution(layout: &Layout, topology: &Topology, name: &str) -> bool {
-    let first = LocalMember::all(layout, topology).into_iter().next();
-    let own = first.map_or_else(|| layout.root().to_owned(), |it| it.directory(layout));
-    let has_charter = Layout::new(&own).member().exists();
-    if has_charter {
-        let (own, file) = (quoted(own), quoted(certificate(layout, name)));
-        tell(&format!(
-            "Under a charter, {name} needs: tributary --cluster {own} propose -- charter \
-             add-auditor {file}"
-        ));
-    }
-    has_charter
+    Ok(certificates::ask_for_resolution(layout, &topology, NAME))
 }
 
 /// An observer may have years to catch up on, or an alarm. The cluster runs without it.

@@ -17,6 +17,8 @@ use super::layout::{Layout, Process, SUPERVISOR};
 
 /// How often a condition is checked while waiting.
 pub const POLL: Duration = Duration::from_millis(25);
+/// Time limit until every process of a starting cluster is ready.
+pub const READY_WAIT: Duration = Duration::from_secs(60);
 /// Nodes give way to routers on the same machine, so that the router answers at once when it
 /// refuses a payment.
 const NODE_NICENESS: &str = "5";

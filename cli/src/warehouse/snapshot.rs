@@ -10,8 +10,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use tributary_objects::{Location, ObjectStore};
 use tributary_warehouse::{Day, Table, TableFile, Warehouse};
 
-use super::Selection;
 use super::cache::Cache;
+use super::selection::Selection;
 use crate::exit::WrongUsage;
 
 /// So often the manifest is read, while merges keep replacing the files that it names.
