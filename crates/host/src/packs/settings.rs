@@ -34,7 +34,7 @@ pub struct PackSettings {
 }
 
 fn default_backup() -> String {
-    "backup".to_owned()
+    "backup".into()
 }
 
 const fn default_pack_bytes() -> u64 {
