@@ -43,22 +43,28 @@ const READY_LAG_MAX: Duration = Duration::from_secs(30);
 const STOP_WAIT: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(100);
 
-const COMPLETE: &str = "tributary_backup_complete_timestamp_seconds";
-const LAG: &str = "tributary_backup_lag_seconds";
-const HEIGHT: &str = "tributary_backup_height";
-const CHECKPOINT_HEIGHT: &str = "tributary_backup_checkpoint_height";
-const CHECKPOINT_AGE: &str = "tributary_backup_checkpoint_age_seconds";
-const FAILURES: &str = "tributary_backup_failures_total";
 const HELP: &[(&str, &str)] = &[
     (
-        COMPLETE,
+        "tributary_backup_complete_timestamp_seconds",
         "When the last complete run began. The backup has all that was acknowledged before.",
     ),
-    (LAG, "Time since the last complete run began, or else since the process began."),
-    (HEIGHT, "The chain's last block in the backup."),
-    (CHECKPOINT_HEIGHT, "The block of the chain's newest checkpoint in the backup, or 0."),
-    (CHECKPOINT_AGE, "Block time from that checkpoint to the chain's last block in the backup."),
-    (FAILURES, "Failed runs, checkpoints and sweeps of replaced files, and damaged checkpoints."),
+    (
+        "tributary_backup_lag_seconds",
+        "Time since the last complete run began, or else since the process began.",
+    ),
+    ("tributary_backup_height", "The chain's last block in the backup."),
+    (
+        "tributary_backup_checkpoint_height",
+        "The block of the chain's newest checkpoint in the backup, or 0.",
+    ),
+    (
+        "tributary_backup_checkpoint_age_seconds",
+        "Block time from that checkpoint to the chain's last block in the backup.",
+    ),
+    (
+        "tributary_backup_failures_total",
+        "Failed runs, checkpoints and sweeps of replaced files, and damaged checkpoints.",
+    ),
 ];
 
 #[derive(Debug, Clone)]
@@ -134,7 +140,7 @@ impl Follower {
             let metrics = telemetry::install_metrics().map_err(system)?;
             telemetry::describe_metrics(HELP);
             for work in ["run", "sweep", "checkpoint"] {
-                counter!(FAILURES, "work" => work).increment(0);
+                counter!("tributary_backup_failures_total", "work" => work).increment(0);
             }
             let (port, this) = (Observer::bind(address).await.map_err(system)?, self.clone());
             let port = port.named("backup", &self.credentials.identity().name);
@@ -244,7 +250,7 @@ impl Follower {
             Ok(manifest) => manifest,
             Err(error) => {
                 let reason = error.to_string();
-                counter!(FAILURES, "work" => "run").increment(1);
+                counter!("tributary_backup_failures_total", "work" => "run").increment(1);
                 if outage.fails(&reason, Instant::now()).is_some() {
                     tracing::warn!("the backup falls behind: {reason}");
                 }
@@ -258,9 +264,11 @@ impl Follower {
             tracing::info!("the backup is complete, and follows the cluster");
         }
         for (chain, tip) in &manifest.tips {
-            gauge!(HEIGHT, "chain" => chain.to_string()).set(tip.header.height.get() as f64);
+            gauge!("tributary_backup_height", "chain" => chain.to_string())
+                .set(tip.header.height.get() as f64);
         }
-        gauge!(COMPLETE).set(wall_clock().get() as f64 / 1e3 - began.elapsed().as_secs_f64());
+        gauge!("tributary_backup_complete_timestamp_seconds")
+            .set(wall_clock().get() as f64 / 1e3 - began.elapsed().as_secs_f64());
         let mut progress = self.progress();
         (progress.complete, progress.failure) = (Some((manifest, began)), None);
     }
@@ -280,7 +288,7 @@ impl Follower {
                     swept_generation = Some(manifest.generation);
                 }
                 Err(error) => {
-                    counter!(FAILURES, "work" => "sweep").increment(1);
+                    counter!("tributary_backup_failures_total", "work" => "sweep").increment(1);
                     tracing::warn!("replaced files stay for now: {error}");
                 }
             }
@@ -300,7 +308,8 @@ impl Follower {
                     Ok(()) => {}
                     Err(BackupError::Stopped) => return Ok(()),
                     Err(error) => {
-                        counter!(FAILURES, "work" => "checkpoint").increment(1);
+                        counter!("tributary_backup_failures_total", "work" => "checkpoint")
+                            .increment(1);
                         tracing::warn!("chain {chain} gets no checkpoint for now: {error}");
                         state.not_before =
                             Some(Instant::now() + interval.min(CHECKPOINT_RETRY_PAUSE));
@@ -309,8 +318,10 @@ impl Follower {
                 let (height, time) =
                     state.newest.unwrap_or((BlockHeight::new(0), self.genesis.created));
                 let age_ms = tip.header.time.get().saturating_sub(time.get());
-                gauge!(CHECKPOINT_HEIGHT, "chain" => chain.to_string()).set(height.get() as f64);
-                gauge!(CHECKPOINT_AGE, "chain" => chain.to_string()).set(age_ms as f64 / 1e3);
+                gauge!("tributary_backup_checkpoint_height", "chain" => chain.to_string())
+                    .set(height.get() as f64);
+                gauge!("tributary_backup_checkpoint_age_seconds", "chain" => chain.to_string())
+                    .set(age_ms as f64 / 1e3);
             }
         }
         Ok(())
@@ -337,7 +348,8 @@ impl Follower {
         state.newest = newest()?;
         if is_due(state.newest) {
             let made = checkpoint_chain(backup, &self.genesis, chain, &self.stop)?;
-            counter!(FAILURES, "work" => "checkpoint").increment(made.damaged.len() as u64);
+            counter!("tributary_backup_failures_total", "work" => "checkpoint")
+                .increment(made.damaged.len() as u64);
             if made.executed > 0 {
                 tracing::info!("chain {chain} has a checkpoint at block {}", made.ended);
             }
@@ -349,7 +361,8 @@ impl Follower {
 
     async fn measure_lag(&self) -> Infallible {
         loop {
-            gauge!(LAG).set(self.lag().unwrap_or_else(|| self.started.elapsed()).as_secs_f64());
+            gauge!("tributary_backup_lag_seconds")
+                .set(self.lag().unwrap_or_else(|| self.started.elapsed()).as_secs_f64());
             sleep(POLL).await;
         }
     }
