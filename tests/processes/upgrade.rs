@@ -166,8 +166,13 @@ fn check_cluster(cluster: &Cluster, rules: u64) {
     // Other programs use two of the cluster's ports.
     let topology = cluster.path().join("topology.toml");
     let before = Topology::load(&topology).expect("topology");
-    let _udp = UdpSocket::bind(before.routers[0].address);
-    let _tcp = TcpListener::bind(before.nodes[0].http);
+    // Another test with this fixture may have them, and would free them too early.
+    let mut taken = None;
+    crate::cluster::wait_until("the ports are free", std::time::Duration::from_secs(300), || {
+        let udp = UdpSocket::bind(before.routers[0].address).ok();
+        taken = udp.zip(TcpListener::bind(before.nodes[0].http).ok());
+        taken.is_some()
+    });
     cluster.start(&[]);
     let after = Topology::load(&topology).expect("topology");
     assert_ne!(after.routers[0].address, before.routers[0].address);
