@@ -60,9 +60,12 @@ impl Warehouse {
         all.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         let mut files: BTreeMap<_, _> = Table::ALL.map(|table| (table, Vec::new())).into();
         for info in all {
-            let is_staged =
-                last.change.added.contains(&info) && self.store.size(&info.name)?.is_none();
-            let object = if is_staged { info.staged_name(last.number) } else { info.name.clone() };
+            // The writer deletes a staged file only after it has made the final one.
+            let staged = info.staged_name(last.number);
+            let is_staged = last.change.added.contains(&info)
+                && self.store.size(&info.name)?.is_none()
+                && self.store.size(&staged)?.is_some();
+            let object = if is_staged { staged } else { info.name.clone() };
             let FileInfo { table, day, bytes, hash, .. } = info;
             files.entry(table).or_default().push(TableFile { object, day, bytes, hash, info });
         }
