@@ -59,7 +59,7 @@ fn write_config(cluster: &Cluster) -> PathBuf {
 #[test]
 fn a_node_on_a_full_disk_says_so_and_resumes_when_there_is_space() {
     let mut cluster = Cluster::new(1);
-    let child = start_child(&write_config(&cluster));
+    let mut child = start_child(&write_config(&cluster));
     let submit = |request: &NodeRequest| match cluster.router(0).ask(request) {
         Ok(NodeReply::Submitted(submitted)) => Some(submitted),
         _ => None,
@@ -72,7 +72,13 @@ fn a_node_on_a_full_disk_says_so_and_resumes_when_there_is_space() {
         let issuer = AccountId::issuer(BANK, POUND, CHAIN);
         let issue = |_| payment(PaymentKind::Issue, issuer, customer(0), 1);
         let issues = batch(&cluster.genesis, vec![], (0..PAYMENTS).map(issue).collect());
-        let Some(submitted) = submit(&NodeRequest::Submit(Canonical(issues))) else { break };
+        let issues = NodeRequest::Submit(Canonical(issues));
+        // On a busy machine a request can fail although the node runs.
+        let reply = eventually("the node answers or ends", || match submit(&issues) {
+            None => child.try_wait().unwrap().map(|_| None),
+            submitted => Some(submitted),
+        });
+        let Some(submitted) = reply else { break };
         assert!(submitted.receipts.iter().all(|receipt| receipt.code.is_committed()));
         acknowledged += u128::from(PAYMENTS);
     }
