@@ -186,11 +186,7 @@ impl Cluster {
         node: usize,
         adapt: fn(Endpoint) -> Endpoint,
     ) -> PeerLink {
-        let credentials = self.credentials(role, name);
-        let _entered = self.runtime.enter();
-        let endpoint = adapt(Endpoint::client(&credentials).unwrap());
-        let address = self.topology.nodes[node].address;
-        let link = endpoint.connect(address, Expected::any(RoleKind::Node));
+        let link = self.begin_link(role, name, node, adapt);
         let is_admitted = match role {
             Role::Node => self.topology.nodes.iter().any(|it| it.name == name),
             role => matches!(role, Role::Router(_) | Role::Relay | Role::Auditor),
@@ -199,6 +195,25 @@ impl Cluster {
             eventually("the peer is connected", || link.is_connected().then_some(()));
         }
         link
+    }
+
+    fn begin_link(
+        &self,
+        role: Role,
+        name: &str,
+        node: usize,
+        adapt: fn(Endpoint) -> Endpoint,
+    ) -> PeerLink {
+        let credentials = self.credentials(role, name);
+        let _entered = self.runtime.enter();
+        let endpoint = adapt(Endpoint::client(&credentials).unwrap());
+        endpoint.connect(self.topology.nodes[node].address, Expected::any(RoleKind::Node))
+    }
+
+    /// A router at each node of a chain, for callers that repeat their requests. It waits for none.
+    fn routers_of(&self, chain: ChainId) -> Vec<Peer<'_>> {
+        let link = |node| self.begin_link(Role::Router(BANK), "test", node, |endpoint| endpoint);
+        self.nodes_of(chain).map(|node| Peer { cluster: self, link: link(node) }).collect()
     }
 
     pub fn credentials(&self, role: Role, name: &str) -> Credentials {
@@ -225,7 +240,7 @@ impl Cluster {
 
     /// Submits to the leader, as a router does.
     pub fn submit(&self, batch: &Batch) -> Submitted {
-        let peers: Vec<_> = self.nodes_of(batch.chain).map(|node| self.router(node)).collect();
+        let peers = self.routers_of(batch.chain);
         let request = NodeRequest::Submit(Canonical(batch.clone()));
         eventually("the batch has receipts", || {
             peers.iter().find_map(|peer| match peer.ask(&request) {
@@ -243,7 +258,7 @@ impl Cluster {
 
     /// Queries the leader of a chain.
     pub fn query_chain(&self, chain: ChainId, query: &Query) -> Answer {
-        let peers: Vec<_> = self.nodes_of(chain).map(|node| self.router(node)).collect();
+        let peers = self.routers_of(chain);
         let request = NodeRequest::Query { chain, query: query.clone() };
         eventually("the leader answers", || {
             peers.iter().find_map(|peer| match peer.ask(&request) {
