@@ -44,7 +44,7 @@ fn view_of(
         )
     };
     let text: String = names.iter().enumerate().map(node).collect();
-    let topology: Topology = toml::from_str(&text).unwrap();
+    let topology = Topology { uses_bft: bft_round.is_some(), ..toml::from_str(&text).unwrap() };
     let mut answers = Answers { router, ..Answers::default() };
     for process in processes(&topology) {
         let report =
