@@ -13,6 +13,7 @@
 //!     cargo nextest run --release --workspace --run-ignored only -E 'test(a_fixture_is_written)'
 //! ```
 
+use std::fs::File;
 use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -110,7 +111,7 @@ fn data_with_rules_7_open_and_accept_payments() {
 
 #[test]
 fn a_backup_of_format_1_is_restored_and_accepts_payments() {
-    let cluster = unpacked_cluster(RULES_OF_BACKUP);
+    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
     let vault = Vault::in_folder(unpack("backup-1"));
     let id = std::fs::read_to_string(vault.path("id")).expect("an id");
     vault.restore_over(&cluster, &id);
@@ -119,7 +120,7 @@ fn a_backup_of_format_1_is_restored_and_accepts_payments() {
 
 #[test]
 fn a_backup_of_format_1_gets_checkpoints_and_later_blocks() {
-    let cluster = unpacked_cluster(RULES_OF_BACKUP);
+    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
     let vault = Vault::in_folder(unpack("backup-1"));
     let first_file = || std::fs::read(vault.path("backup/chain-1/0/1")).expect("read");
     let (id, before) = (std::fs::read_to_string(vault.path("id")).expect("an id"), first_file());
@@ -148,12 +149,17 @@ fn unpack(name: &str) -> tempfile::TempDir {
     files
 }
 
-fn unpacked_cluster(rules: u64) -> Cluster {
-    Cluster::in_directory(unpack(&format!("rules-{rules}")))
+/// Copies of a fixture have the same keys and ports, so their nodes would take each other for their
+/// own. The first value keeps other copies from running until it is dropped.
+fn unpacked_cluster(rules: u64) -> (File, Cluster) {
+    let lock = File::open(fixtures().join(format!("rules-{rules}.tar.gz"))).expect("a fixture");
+    lock.lock().expect("locked");
+    (lock, Cluster::in_directory(unpack(&format!("rules-{rules}"))))
 }
 
 fn check(rules: u64) {
-    check_cluster(&unpacked_cluster(rules), rules);
+    let (_alone, cluster) = unpacked_cluster(rules);
+    check_cluster(&cluster, rules);
 }
 
 fn check_cluster(cluster: &Cluster, rules: u64) {
@@ -166,13 +172,8 @@ fn check_cluster(cluster: &Cluster, rules: u64) {
     // Other programs use two of the cluster's ports.
     let topology = cluster.path().join("topology.toml");
     let before = Topology::load(&topology).expect("topology");
-    // Another test with this fixture may have them, and would free them too early.
-    let mut taken = None;
-    crate::cluster::wait_until("the ports are free", std::time::Duration::from_secs(300), || {
-        let udp = UdpSocket::bind(before.routers[0].address).ok();
-        taken = udp.zip(TcpListener::bind(before.nodes[0].http).ok());
-        taken.is_some()
-    });
+    let _udp = UdpSocket::bind(before.routers[0].address);
+    let _tcp = TcpListener::bind(before.nodes[0].http);
     cluster.start(&[]);
     let after = Topology::load(&topology).expect("topology");
     assert_ne!(after.routers[0].address, before.routers[0].address);
@@ -259,7 +260,7 @@ fn a_fixture_is_written() {
 }
 
 fn write_backup(fixture: &Path) {
-    let cluster = unpacked_cluster(RULES_OF_BACKUP);
+    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
     cluster.run(&["cluster", "renew"]);
     cluster.start(&[]);
     let vault = Vault::new(&cluster);
