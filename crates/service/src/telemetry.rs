@@ -23,8 +23,9 @@ pub const LATENCY_BUCKETS_SECONDS: [f64; 19] = [
 pub const COUNT_BUCKETS: [f64; 10] =
     [1.0, 4.0, 16.0, 64.0, 256.0, 1_024.0, 2_048.0, 4_096.0, 8_192.0, 16_384.0];
 
-/// Filter of log lines when `RUST_LOG` is not set. A liar could cause any number of Malachite's warnings.
-const LOG_FILTER_DEFAULT: &str = "info,arc_malachitebft=error";
+/// Filter of log lines when `RUST_LOG` is not set. A liar could cause any number of Malachite's warnings,
+/// and a store that is down any number of lines about retries.
+const LOG_FILTER_DEFAULT: &str = "info,arc_malachitebft=error,object_store=warn";
 const LOG_FORMAT_VARIABLE: &str = "TRIBUTARY_LOG_FORMAT";
 
 #[derive(Debug, Error)]
