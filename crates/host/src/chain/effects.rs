@@ -131,6 +131,8 @@ impl ChainDriver {
             Effect::Evidence(pair) => {
                 let members = &self.replica.ledger().validators().numbers;
                 self.outputs.evidence.keep(*pair, members, Instant::now());
+                // The node's status must name the signer as soon as a router can get the evidence.
+                self.publish_engine();
                 Ok(())
             }
             Effect::Fatal(fatality) => Err(End::Fatal(fatality)),

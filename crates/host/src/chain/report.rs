@@ -63,6 +63,10 @@ impl ChainDriver {
         self.report_unplaced_validators();
         self.inspect_snapshots(now);
         self.outputs.evidence.save_if_due(now);
+        self.publish_engine();
+    }
+
+    pub(super) fn publish_engine(&self) {
         let engine = EngineReport::of(&self.replica, &self.outputs.evidence);
         if self.outputs.published.set_engine(&engine) {
             engine.measure(self.chain);
