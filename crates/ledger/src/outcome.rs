@@ -135,7 +135,8 @@ pub fn outcome_leaf(subject: Subject<'_>, receipt: &Receipt) -> Hash {
 }
 
 /// The leaf of a payment's document in the receipts tree.
-pub(crate) fn document_leaf(payment: &Payment, document: DocumentFingerprint) -> Hash {
+#[must_use]
+pub fn document_leaf(payment: &Payment, document: DocumentFingerprint) -> Hash {
     let mut bytes = Vec::new();
     encode_document(payment, document, &mut bytes);
     leaf(Domain::Outcome, bytes)

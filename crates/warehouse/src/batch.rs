@@ -60,6 +60,16 @@ impl Batch {
         self.rows += 1;
     }
 
+    /// Keeps the memory, because growing it again would take a tenth of the writer's time.
+    pub(crate) fn clear(&mut self) {
+        for Values { numbers, bytes, levels } in &mut self.columns {
+            numbers.clear();
+            bytes.clear();
+            levels.clear();
+        }
+        self.rows = 0;
+    }
+
     pub(crate) const fn row(&self, index: usize) -> Row<'_> {
         Row { batch: self, index }
     }

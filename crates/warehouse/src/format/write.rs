@@ -72,44 +72,47 @@ impl FileWriter {
     }
 
     fn end_group(&mut self) {
-        let table = self.batch.table;
-        let batch = replace(&mut self.batch, Batch::new(table));
-        for height in table.column("height").iter().flat_map(|it| &batch.columns[*it].numbers) {
+        let batch = &mut self.batch;
+        for height in batch.table.column("height").iter().flat_map(|it| &batch.columns[*it].numbers)
+        {
             let height = height.cast_unsigned();
             let (least, greatest) = self.heights.unwrap_or((height, height));
             self.heights = Some((least.min(height), greatest.max(height)));
         }
         self.file = replace(&mut self.file, Ok(None)).and_then(|file| write_group(file, batch));
+        batch.clear();
     }
 }
 
 fn write_group(
     file: Option<SerializedFileWriter<Vec<u8>>>,
-    Batch { table, columns, .. }: Batch,
+    batch: &mut Batch,
 ) -> Result<Option<SerializedFileWriter<Vec<u8>>>> {
+    let table = batch.table;
     let mut file = match file {
         Some(file) => file,
         None => SerializedFileWriter::new(Vec::new(), schema(table)?, Arc::new(properties(table)))?,
     };
     let mut group = file.next_row_group()?;
-    for mut values in columns {
+    for values in &mut batch.columns {
         let mut column = group.next_column()?.expect("the schema was made of the same columns");
         let bytes = Bytes::from(take(&mut values.bytes));
         let number = |row: usize| values.numbers[row];
         let text = |row| Ok(ByteArray::from(bytes.slice(values.range(row))));
         match column.untyped() {
-            ColumnWriter::BoolColumnWriter(to) => write(to, &values, |row| Ok(number(row) != 0)),
+            ColumnWriter::BoolColumnWriter(to) => write(to, values, |row| Ok(number(row) != 0)),
             ColumnWriter::Int32ColumnWriter(to) => {
-                write(to, &values, |row| Ok(number(row).try_into()?))
+                write(to, values, |row| Ok(number(row).try_into()?))
             }
-            ColumnWriter::Int64ColumnWriter(to) => write(to, &values, |row| Ok(number(row))),
-            ColumnWriter::ByteArrayColumnWriter(to) => write(to, &values, text),
+            ColumnWriter::Int64ColumnWriter(to) => write(to, values, |row| Ok(number(row))),
+            ColumnWriter::ByteArrayColumnWriter(to) => write(to, values, text),
             ColumnWriter::FixedLenByteArrayColumnWriter(to) => {
-                write(to, &values, |row| text(row).map(Into::into))
+                write(to, values, |row| text(row).map(Into::into))
             }
             _ => unreachable!("the schema has no other type"),
         }?;
         column.close()?;
+        values.bytes = bytes.try_into_mut().map(Vec::from).unwrap_or_default();
     }
     group.close()?;
     Ok(Some(file))

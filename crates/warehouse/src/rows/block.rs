@@ -6,10 +6,10 @@ use tributary_chain::merkle::TreeCommitment;
 use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::{Batch, Body, Header};
 use tributary_ledger::BlockOutcomes;
-use tributary_ledger::outcome::{Subject, outcome_leaf, receipts_root};
+use tributary_ledger::outcome::{Subject, document_leaf, outcome_leaf, receipts_root};
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
-use tributary_types::{BlockHeight, ChainId, Domain, Encode as _, Hash, PaymentRecord, TimeMs};
+use tributary_types::{BlockHeight, ChainId, Encode as _, Hash, PaymentRecord, TimeMs};
 
 use super::deliveries::{Delivered, Messages, Received};
 use super::operations::OperationOutcome;
@@ -147,7 +147,9 @@ impl BlockRows {
         let mut all: Vec<_> = payments.chain(operations).collect();
         all.sort_by_key(|(ordinal, ..)| *ordinal);
         let leaves = all.iter().map(|(_, subject, receipt)| outcome_leaf(*subject, receipt));
-        let leaves = leaves.chain(self.documents.iter().map(document_leaf)).collect();
+        let leaves = leaves
+            .chain(self.documents.iter().map(|(payment, it)| document_leaf(payment, *it)))
+            .collect();
         (0..).zip(&all).all(|(expected, (ordinal, ..))| expected == *ordinal)
             && self.outcomes.is_sorted_by_key(|it| it.ordinal)
             && self.operations.is_sorted_by_key(|it| it.ordinal)
@@ -174,12 +176,4 @@ impl BlockRows {
             to.push(Table::Documents, &cells);
         }
     }
-}
-
-/// As in the ledger: the tag 3, the record and the fingerprint, padded to 128 bytes.
-fn document_leaf((payment, document): &(Payment, DocumentFingerprint)) -> Hash {
-    let mut bytes = vec![3];
-    (PaymentRecord::from(payment), *document).encode(&mut bytes);
-    bytes.resize(128, 0);
-    Domain::Outcome.hash(&bytes)
 }
