@@ -11,14 +11,15 @@ use super::{head, table};
 use crate::repository::Repository;
 use crate::source::Source;
 
-/// Heading and folder of each group of metrics.
-const GROUPS: [(&str, &str); 6] = [
+/// Heading and folder of each group of metrics. A file belongs to the last group that has it.
+const GROUPS: [(&str, &str); 7] = [
     ("All processes", "crates/service/"),
     ("Nodes", "crates/host/"),
     ("Routers", "router/"),
     ("Relays", "relay/"),
     ("Observers", "observer/"),
     ("Gateways", "gateway/"),
+    ("Backups", "crates/host/src/backup/"),
 ];
 
 const INTRODUCTION: &str = "\
@@ -46,7 +47,10 @@ pub fn page(repository: &Repository) -> Result<String> {
     let mut page = head("Metrics", "the HELP texts in the code") + INTRODUCTION;
     for (heading, folder) in GROUPS {
         let mut metrics = BTreeMap::new();
-        for source in repository.sources.iter().filter(|source| source.path.starts_with(folder)) {
+        let group_of = |it: &Source| GROUPS.iter().rfind(|group| it.path.starts_with(group.1));
+        for source in
+            repository.sources.iter().filter(|it| group_of(it) == Some(&(heading, folder)))
+        {
             collect(source, &mut metrics);
         }
         let rows = metrics.into_iter().map(row).collect::<Result<Vec<_>>>()?;
