@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -14,11 +14,13 @@ use serde_json::json;
 use tributary_client::{ClientConfig, load_genesis};
 use tributary_host::NodeConfig;
 use tributary_host::backup::{
-    self, Backup, BackupError, FollowOptions, Manifest, Replayed, Report, Start,
+    self, Backup, BackupError, FollowOptions, Manifest, Repacked, Replayed, Report, Start,
 };
 use tributary_objects::{Location, LocationError};
+use tributary_observer::ObserverConfig;
 use tributary_service::Topology;
 use tributary_service::keys::write_seed;
+use tributary_service::settings::load_from;
 use tributary_transport::Role;
 use tributary_types::ChainId;
 
@@ -66,6 +68,22 @@ pub enum BackupCommand {
         /// Load no checkpoint, and execute all blocks.
         #[arg(long)]
         from_genesis: bool,
+    },
+    /// Let an observer begin at the backup's last blocks, and not at the genesis, at its next start.
+    RestoreObserver {
+        #[command(flatten)]
+        place: Place,
+        /// The observer's configuration.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+    },
+    /// Make the packs that a store of old blocks lacks. The cluster may run meanwhile.
+    Repack {
+        #[command(flatten)]
+        place: Place,
+        /// The configuration of a node that uses the store. Its chains are looked at.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
     },
 }
 
@@ -136,6 +154,10 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
             handed_over?;
             (report, "is restored on this machine")
         }
+        BackupCommand::RestoreObserver { place, config } => {
+            (restore_observer(&open(place)?, config)?, "waits for the observer's next start")
+        }
+        BackupCommand::Repack { place, config } => return repack(&open(place)?, config, format),
     };
     print_tips(&manifest, &chains, format)?;
     chains.iter().for_each(|(chain, replayed)| tell(&describe(*chain, replayed)));
@@ -164,6 +186,38 @@ fn hand_over(node: &NodeConfig) -> Result<()> {
     let keys = node.replicas.iter().map(|replica| replica.key.as_path());
     let owner = keys.chain(node.data_dir.parent()).find_map(Owner::of);
     owner.map_or(Ok(()), |owner| owner.give_if_roots(&node.data_dir))
+}
+
+fn restore_observer(backup: &Backup, config: &Path) -> Result<Report> {
+    let config: ObserverConfig = load_from(config, std::env::vars(), &[])?;
+    ensure!(config.topology.is_some(), "a member's observer has no blocks, and needs no backup");
+    let (genesis, data_dir) = (load_genesis(&config.genesis)?, &config.data_dir);
+    let target = (data_dir.as_path(), config.packs.as_ref());
+    let report = backup::restore_observer(backup, &genesis, target, Start::Checkpoint);
+    // Also after a failure: root may have created the directory.
+    let owner = [data_dir, &config.tls.key].into_iter().find_map(|path| Owner::of(path));
+    let handed_over = owner.filter(|_| data_dir.exists()).map(|owner| owner.give(data_dir));
+    let report = report?;
+    handed_over.transpose().map(|_| report)
+}
+
+fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
+    let node: NodeConfig = load_from(config, std::env::vars(), &[])?;
+    let packs = node.packs.as_ref();
+    let packs = packs.with_context(|| format!("{} has no section [packs]", config.display()))?;
+    let chains: Vec<_> = node.replicas.iter().map(|replica| replica.chain).collect();
+    let all = backup::repack(backup, &load_genesis(&node.genesis)?, packs, &chains)?;
+    let (mut rows, mut listed) = (Rows::new(&["chain", "found", "made", "damaged"]), Vec::new());
+    for (chain, Repacked { found, made, damaged }) in &all {
+        let counts = [*found, *made, damaged.len() as u64].map(|count| count.to_string());
+        rows.push([chain.to_string()].into_iter().chain(counts).collect());
+        listed.push(json!({ "chain": chain, "found": found, "made": made, "damaged": damaged }));
+    }
+    print(format, &rows, &json!({ "chains": listed }))?;
+    let damaged: Vec<_> = all.into_values().flat_map(|it| it.damaged).collect();
+    damaged.iter().for_each(|sentence| tell(sentence));
+    ensure!(damaged.is_empty(), "delete the refused packs, and repeat the command");
+    Ok(())
 }
 
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {

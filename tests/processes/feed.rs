@@ -11,7 +11,7 @@ use tributary_objects::ObjectStore;
 use tributary_warehouse::{Report, Table, Warehouse, verify};
 
 use crate::backup::Vault;
-use crate::cluster::{Cluster, s3_server, wait_until};
+use crate::cluster::{Cluster, s3_server, shown, wait_until};
 use crate::commands::with_accounts;
 use crate::holder::page;
 
@@ -86,9 +86,14 @@ fn the_warehouse_has_every_balance_after_a_restore_growth_and_a_kill() {
     wait_for(&cluster, &store, &[-1_000, 250, 750]);
     cluster.stop();
     vault.restore_over(&cluster, &backup);
+    let config = cluster.path().join("observer/config.toml");
+    let line = vault.line(&format!("restore-observer --config {}", shown(&config)), "backup");
+    cluster.says(&line, 0, &["the observer's next start"]);
     cluster.start(&[]);
     cluster.says("pay c1 m1 0.10", 0, &["committed"]);
     assert!(wait_for(&cluster, &store, &[-1_000, 310, 690]).lost_files > 0);
+    let log = fs::read_to_string(cluster.path().join("logs/observer.log")).expect("the log");
+    assert!(log.contains("begins with the states and blocks from the backup"));
 
     cluster.says("chain add --take-share", 0, &["Chain 3 is active"]);
     cluster.says("validator replace 0 --chain 2", 0, &["safe to switch it off"]);

@@ -15,6 +15,7 @@ mod keys;
 mod legs;
 mod marketplace;
 mod money;
+mod observer;
 mod onboarding;
 mod outage;
 mod people;

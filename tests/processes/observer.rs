@@ -187,6 +187,7 @@ fn after_a_restore_it_reaches_the_restored_history_and_forgets_the_lost_blocks()
     let kept = cluster.id_of("pay c1 m1 1.00");
     let backup = vault.create(&cluster);
     let lost = cluster.id_of("pay c1 m1 4.00");
+    cluster.says(&vault.line("create", "later"), 0, &[]);
     wait_for_same(&cluster, "accounts show c1");
     cluster.stop();
     vault.restore_over(&cluster, &backup);
@@ -204,6 +205,24 @@ fn after_a_restore_it_reaches_the_restored_history_and_forgets_the_lost_blocks()
     wait_for_same(&cluster, "accounts show c1");
     let data = cluster.path().join("observer/data");
     assert!(!data.join("blocks/first").exists() && !data.join("alarms").exists());
+
+    // The later backup has the lost payment, so the observer must not begin there.
+    restore_observer(&cluster, &vault, "later");
+    cluster.signal("observer", Signal::SIGKILL);
+    wait_until("it refuses the lost blocks", LIMIT, || {
+        let log = std::fs::read_to_string(cluster.path().join("logs/observer.log"));
+        log.expect("the log").contains("with a backup of the present history")
+    });
+    restore_observer(&cluster, &vault, "backup");
+    cluster.says("pay c1 m1 0.25", 0, &["committed"]);
+    wait_for_same(&cluster, "accounts show c1");
+    assert!(!data.join("from-backup").exists());
+}
+
+fn restore_observer(cluster: &Cluster, vault: &Vault, place: &str) {
+    let config = cluster.path().join("observer/config.toml");
+    let verb = format!("restore-observer --config {}", shown(&config));
+    cluster.says(&vault.line(&verb, place), 0, &["the observer's next start"]);
 }
 
 #[test]
@@ -234,11 +253,20 @@ fn it_finds_keys_in_sealed_pages_after_a_restart() {
     let first = format!("{}/first.json", cluster.dir());
     cluster.says(&format!("{load} --json {first}"), 0, &[]);
     wait_for_same(&cluster, "books");
+    let vault = Vault::new(&cluster);
+    vault.create(&cluster);
+    cluster.says(&vault.line("checkpoint", "backup"), 0, &[]);
     cluster.stop();
     assert!(cluster.path().join("observer/data/blocks/first/sealed").is_dir());
     cluster.start(&[]);
     // A key that it did not find would be paid twice there, and raise the alarm.
     cluster.says(&format!("{load} --seed 2 --repeat-keys {first}"), 0, &["their first answer"]);
+    wait_until_idle(&cluster);
+    wait_for_same(&cluster, "books");
+    // Now the keys come from the backup's checkpoint, and it executes their repetitions again.
+    cluster.stop();
+    restore_observer(&cluster, &vault, "backup");
+    cluster.start(&[]);
     wait_until_idle(&cluster);
     wait_for_same(&cluster, "books");
 }

@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 use tributary_client::AskError;
+use tributary_objects::ObjectStore;
 use tributary_replica::store::BlockStore as _;
 use tributary_service::Topology;
 use tributary_service::data_dir::{self, Origin};
@@ -24,8 +25,8 @@ const WAIT: Duration = Duration::from_secs(120);
 const NODES: [&str; 3] = ["shard-1", "shard-2", "shard-3"];
 
 /// A cluster whose user chain has a store, tiny packs, and an id window of a few seconds.
-fn cluster(store: &str, key: &Path) -> Cluster {
-    let cluster = Cluster::up(&["--chains", "1", "--relays", "1"]);
+fn cluster(store: &str, key: &Path, options: &[&str]) -> Cluster {
+    let cluster = Cluster::up(&[&["--chains", "1", "--relays", "1"], options].concat());
     cluster.says(&format!("backup new-key {}", shown(key)), 0, &[]);
     cluster.stop();
     let path = cluster.path().join("genesis.json");
@@ -36,20 +37,27 @@ fn cluster(store: &str, key: &Path) -> Cluster {
     for node in nodes(&cluster) {
         erase(&cluster, &node, Origin::New);
     }
-    let section = format!(
-        "\n[packs]\nstore = {store:?}\nkey = {key:?}\nkeep_hours = 0\npack_bytes = 8192\n\
-         [limits]\ncheckpoint_after_blocks = 5\n"
-    );
-    configure(&cluster, &section);
+    configure(&cluster, &(section(store, key) + "[limits]\ncheckpoint_after_blocks = 5\n"));
     cluster.start(&[]);
     cluster
 }
 
+fn section(store: &str, key: &Path) -> String {
+    format!("\n[packs]\nstore = {store:?}\nkey = {key:?}\nkeep_hours = 0\npack_bytes = 8192\n")
+}
+
 fn configure(cluster: &Cluster, lines: &str) {
-    for name in NODES {
-        let path = cluster.path().join(name).join("config.toml");
-        fs::write(&path, fs::read_to_string(&path).expect("read") + lines).expect("written");
+    for node in nodes(cluster).iter().filter(|node| node.name.starts_with("shard")) {
+        append(&config(cluster, &node.name), lines);
     }
+}
+
+fn config(cluster: &Cluster, name: &str) -> PathBuf {
+    cluster.path().join(name).join("config.toml")
+}
+
+fn append(path: &Path, lines: &str) {
+    fs::write(path, fs::read_to_string(path).expect("read") + lines).expect("written");
 }
 
 fn nodes(cluster: &Cluster) -> Vec<NodeEntry> {
@@ -120,7 +128,7 @@ fn check_old_reads(cluster: &Cluster, before: &Value) {
 fn old_blocks_leave_after_a_backup_and_serve_reads_and_a_lost_disk_from_the_bucket() {
     let Some(server) = s3_server() else { return };
     let folder = scratch();
-    let cluster = cluster(&server.location("packs"), &folder.path().join("key"));
+    let cluster = cluster(&server.location("packs"), &folder.path().join("key"), &[]);
     insist(&cluster, &format!("import {}", shown(&sample_rows(folder.path(), 500).path)));
     // It is packing the imported blocks.
     cluster.signal("shard-2", Signal::SIGKILL);
@@ -207,4 +215,50 @@ fn check_restore(cluster: &Cluster) {
         assert_eq!(first.expect("read"), None);
     }
     cluster.start(&[]);
+}
+
+#[test]
+fn under_bft_nodes_and_observer_are_restored_above_a_lost_pack_that_the_backup_makes_again() {
+    let folder = scratch();
+    let (store, key) = (folder.path().join("store"), folder.path().join("key"));
+    let cluster = cluster(shown(&store), &key, &["--engine", "bft"]);
+    insist(&cluster, &format!("import {}", shown(&sample_rows(folder.path(), 200).path)));
+    insist(&cluster, "accounts open clock --currency GBP");
+    let (before, merchant) = (history(&cluster), insist(&cluster, "merchants list --settled"));
+    let old = metric(&node(&cluster, "shard-1"), "tributary_height", "executed");
+    let (vault, aged) = (Vault::new(&cluster), Instant::now());
+    pay_until(&cluster, "the imported blocks are packed, and older than two id windows", |node| {
+        height(node, "packed") > old && aged.elapsed() > Duration::from_secs(20)
+    });
+    let id = vault.create(&cluster);
+    cluster.says(&vault.line("checkpoint", "backup"), 0, &[]);
+    cluster.stop();
+
+    let objects = ObjectStore::open(&store.as_path().into()).expect("it opens");
+    let names = objects.list("").expect("listed").into_iter().map(|it| it.name);
+    let lowest = names.filter(|name| name.ends_with(".pack")).min().expect("a pack");
+    objects.delete(&lowest).expect("deleted");
+    vault.restore_over(&cluster, &id);
+    cluster.start(&["--warehouse"]);
+    cluster.stop();
+    let observer = config(&cluster, "observer");
+    append(&observer, &section(shown(&store), &key));
+    let line = vault.line(&format!("restore-observer --config {}", shown(&observer)), "backup");
+    cluster.says(&line, 0, &["its checkpoint of block"]);
+    cluster.start(&[]);
+    insist(&cluster, "pay issuer clock 1");
+    assert_eq!(objects.size(&lowest).expect("asked"), None, "no node has its blocks");
+
+    let repack = format!("repack --config {}", shown(&config(&cluster, "shard-1")));
+    cluster.says(&vault.line(&repack, "backup"), 0, &[]);
+    assert!(objects.size(&lowest).expect("asked").is_some());
+    check_old_reads(&cluster, &before);
+    assert_eq!(insist(&cluster, "merchants list --settled"), merchant);
+    let observed = insist(&cluster, "--observer --output json account c10 --history 1000");
+    assert_eq!(serde_json::from_str::<Value>(&observed).expect("JSON")["history"], before);
+    let name = merchant.split_whitespace().find(|it| it.starts_with('m')).expect("a merchant");
+    let statement = format!("merchants statement {name} --output csv");
+    let entries = |said: String| said.lines().count();
+    let stated = entries(insist(&cluster, &statement));
+    assert!(stated > 1 && stated == entries(insist(&cluster, &format!("--observer {statement}"))));
 }

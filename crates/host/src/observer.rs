@@ -16,6 +16,7 @@
 //! | [`followed`] | what the other threads know of a chain |
 //! | [`alarm`] | the evidence that stops a chain |
 //! | [`restores`] | notices that the cluster was restored from a backup |
+//! | [`from_backup`] | data that spare it the execution from the genesis |
 //! | [`history`] | the data and threads of one epoch |
 //! | [`observed`] | the handle of readers |
 //! | [`server`] | answers front-ends in the protocol of routers |
@@ -26,6 +27,7 @@ mod alarm;
 mod executor;
 mod fetcher;
 mod followed;
+pub(crate) mod from_backup;
 mod history;
 mod nodes;
 mod observed;
@@ -103,7 +105,8 @@ pub enum ObserverError {
     Storage(#[from] StorageFault),
     #[error(
         "the saved state of chain {chain} cannot be used ({reason}): delete the folder `blocks` of \
-         the data directory, and the observer executes all blocks again"
+         the data directory, and the observer executes all blocks again. `tributary backup \
+         restore-observer` is quicker"
     )]
     State { chain: ChainId, reason: String },
     #[error("the system: {0}")]

@@ -18,6 +18,7 @@
 //! | [`reading`] | the archive with the packs under it |
 //! | [`id_times`] | tells which frames may have an id |
 //! | [`adoption`] | takes the store's packs in place of blocks that the node lacks |
+//! | [`repacking`] | makes the packs that a store lacks from a backup's blocks |
 
 mod adoption;
 mod background;
@@ -31,6 +32,7 @@ mod packing;
 mod reading;
 mod remote;
 mod removal;
+mod repacking;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -49,13 +51,14 @@ use tributary_storage::{Database, PackId, PackIndex, RocksBlocks};
 use tributary_transport::Outage;
 use tributary_types::{BlockHeight, ChainId, Hash};
 
-pub use self::adoption::{Adoption, adopt_for_restore};
+pub use self::adoption::Adoption;
 use self::cache::Caches;
 pub use self::error::PacksError;
 pub use self::format::fuzzing;
 use self::format::{PackReader, Source};
 pub use self::remote::Downloads;
 use self::remote::Remote;
+pub use self::repacking::{BlockOrigin, Repacked};
 pub use self::settings::PackSettings;
 use crate::archive::missing::MissingBlocks;
 use crate::archive::verify::{ChainRules, ValidatorSets};
@@ -132,13 +135,23 @@ impl Packs {
                 Ok(None)
             };
         };
+        Self::with_store(settings, database, genesis, removal, stop).map(|it| Some(Arc::new(it)))
+    }
+
+    pub(crate) fn with_store(
+        settings: &PackSettings,
+        database: &Database,
+        genesis: &Genesis,
+        removal: Removal,
+        stop: &Arc<Stop>,
+    ) -> Result<Self, PacksError> {
         // A repeated id is compared with a block of up to one window ago. Queries for an id's final
         // answer come when its window has closed, and search that window.
         let parameters = genesis.parameters;
         let spared_ms = 2 * (parameters.id_window_back_ms + parameters.id_window_ahead_ms);
         let keep_ms = settings.keep_hours.map(|hours| spared_ms.max(u64::from(hours) * HOUR_MS));
         let packs = Self::new(settings, database, genesis.hash(), keep_ms, stop)?;
-        Ok(Some(Arc::new(Self { removal, ..packs })))
+        Ok(Self { removal, ..packs })
     }
 
     fn new(

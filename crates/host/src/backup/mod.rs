@@ -12,7 +12,9 @@
 //! | [`source`] | executes or copies the blocks of one chain |
 //! | [`checkpoints`] | states from which execution can begin |
 //! | [`replay`] | brings all chains to their tips, to verify them or to restore nodes |
-//! | [`restore`](mod@restore) | makes a node's data |
+//! | [`restore`](mod@restore) | makes the data of a node or an observer |
+//! | [`new_data`] | their database, while it is filled |
+//! | [`repack`](mod@repack) | makes the packs that a store of old blocks lacks |
 //!
 //! The reasons are in docs/adr/25-backup.md.
 
@@ -22,7 +24,9 @@ mod files;
 mod follow;
 mod manifest;
 mod merge;
+mod new_data;
 pub(crate) mod nodes;
+mod repack;
 mod replay;
 mod restore;
 mod source;
@@ -43,11 +47,14 @@ pub use files::Backup;
 pub use follow::{FollowOptions, follow};
 pub use manifest::{Manifest, Tip};
 pub(crate) use nodes::Nodes;
+pub use repack::repack;
 pub use replay::{verify, verify_from};
-pub use restore::{restore, restore_from};
+pub use restore::{restore, restore_from, restore_observer};
 pub use take::take;
 
+use crate::observer::ObserverError;
 use crate::packs::PacksError;
+pub use crate::packs::Repacked;
 use crate::replay::ReplayError;
 
 /// What the fuzz targets use. It may change at any time.
@@ -99,6 +106,8 @@ pub enum BackupError {
     Store(#[from] ObjectError),
     #[error(transparent)]
     Packs(#[from] PacksError),
+    #[error(transparent)]
+    Observer(#[from] ObserverError),
     #[error("{}: No such file in the backup", .0.display())]
     Lacks(PathBuf),
     #[error("the blocks of the backup are valid, but {}", .0.join("; "))]

@@ -6,16 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use tributary_chain::epoch::Restore;
 use tributary_ledger::books::ChannelBooks;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_ledger::{ChannelStatus, Genesis, Ledger, check_books};
 use tributary_transport::trust::Anchor;
-use tributary_types::{BlockHeight, ChainId, Encode as _};
+use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::ArchivedBlock;
 
 use super::checkpoints::{check_all, generations, load_newest};
-use super::restore::NewData;
+use super::new_data::{NewData, end_chain};
 use super::source::{ChainSource, check_certificate};
 use super::{Backup, BackupError, Manifest, Replayed, Report, Start};
 use super::{all_chains, invalid, system, with_added};
@@ -47,24 +46,24 @@ pub fn verify_from(
     if damaged.is_empty() { Ok(report) } else { Err(BackupError::DamagedCheckpoints(damaged)) }
 }
 
-/// Gives each of `nodes` the chains that it hosts. Without `nodes` it checks all files instead. Also
+/// Gives each of `targets` the chains that it hosts. Without `targets` it checks all files instead. Also
 /// returns the anchor of the backup's charter.
 pub(super) fn replay(
     backup: &Backup,
     manifest: Manifest,
     genesis: &Genesis,
     start: Start,
-    mut nodes: Option<&mut [NewData]>,
+    mut targets: Option<&mut [NewData]>,
 ) -> Result<(Report, Option<Anchor>), BackupError> {
     manifest.check_cluster(genesis)?;
     let genesis = &with_added(genesis, manifest.shape.as_ref())?;
     let (signatures, stop) = (&SignaturePool::new(0, 0).map_err(system)?, &Stop::default());
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
-    let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), nodes.is_none());
+    let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), targets.is_none());
     for chain in all_chains(genesis) {
         let source = ChainSource { backup, manifest: &manifest, genesis, chain, signatures, stop };
-        let nodes = nodes.as_deref_mut().unwrap_or_default();
-        let mut hosts: Vec<_> = nodes.iter_mut().filter(|node| node.hosts(chain)).collect();
+        let targets = targets.as_deref_mut().unwrap_or_default();
+        let mut hosts: Vec<_> = targets.iter_mut().filter(|it| it.hosts(chain)).collect();
         let (mut ledger, replayed) = replay_chain(&source, start, checks_all, &hosts)?;
         chains.insert(chain, replayed);
         anchor = anchor.or(crate::trust::anchor_of(&ledger));
@@ -86,6 +85,11 @@ pub(super) fn replay(
 /// A chain that is not active has never had money.
 pub(super) fn is_active(added: &[AddedChain], chain: ChainId) -> bool {
     added.iter().all(|it| it.id != chain || it.status == ChainStatus::Active)
+}
+
+/// From the newest valid checkpoint.
+pub(super) fn state_at_tip(source: &ChainSource<'_>) -> Result<Ledger, BackupError> {
+    replay_chain(source, Start::Checkpoint, false, &[]).map(|(ledger, _)| ledger)
 }
 
 fn replay_chain(
@@ -142,28 +146,8 @@ fn put_old_blocks(
             host.put(&blocks[blocks.partition_point(|it| it.header.height < *first)..])
         })
     };
-    let format_1_through = source.format_1_through().min(top.height);
-    if first > format_1_through {
-        return source.copy(first, checkpoint, &put).map(|()| 0);
-    }
-    let (mut ledger, mut sealed) = (source.genesis_state()?, ReplayedPages::new(Vec::new()));
-    let executed = source.execute(&mut ledger, &mut sealed, format_1_through, &put)?;
-    if ledger.header().hash(ledger.cluster()) != source.hash_at(format_1_through)? {
-        return Err(invalid(source.chain)("its blocks of format 1 do not lead to the later ones"));
-    }
-    source.copy(format_1_through.next(), checkpoint, &put).map(|()| executed)
-}
-
-/// Appends the block after which the chain waits for its epoch. It is the same on every machine.
-fn end_chain(
-    ledger: &mut Ledger,
-    restore: &Restore,
-    hosts: &mut [&mut NewData],
-) -> Result<(), BackupError> {
-    let (body, result) = ledger.execute_restore(restore).map_err(invalid(ledger.chain()))?;
-    let outcomes = result.outcomes.to_bytes();
-    let last = [ArchivedBlock { header: result.header, body, outcomes, certificate: None }];
-    hosts.iter_mut().try_for_each(|host| host.put(&last).and_then(|()| host.end_chain(ledger)))
+    let (executed, next) = source.execute_format_1((first, top.height), &put)?;
+    source.copy(next, checkpoint, &put).map(|()| executed)
 }
 
 /// By chain and peer.

@@ -1,37 +1,25 @@
-//! Makes the data of nodes from a backup.
+//! Makes the data of nodes, or those of an observer, from a backup.
 //!
 //! Every replica of a chain gets the same checkpoint and an empty log, as if all had just received one
 //! snapshot. In that state the chain waits for its [epoch](crate::epoch). The data are built beside
 //! their place, and moved there once the whole backup is verified.
 
 use std::fs;
+use std::path::Path;
 
-use tributary_chain::{Certificate, Header};
 use tributary_files::PUBLIC_MODE;
-use tributary_ledger::{Genesis, Ledger};
-use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault};
+use tributary_ledger::Genesis;
+use tributary_replica::store::StorageFault;
 use tributary_service::data_dir::{self, DataDirError, Origin};
-use tributary_storage::SealedPages;
 use tributary_transport::trust::Anchor;
-use tributary_types::{BlockHeight, ChainId};
-use tributary_wire::node::ArchivedBlock;
 
+use super::new_data::{DataOwner, NewData};
 use super::replay::replay;
-use super::source::ChainSource;
 use super::{Backup, BackupError, Manifest, Report, Start, at};
-use crate::archive::verify::stored;
 use crate::config::NodeConfig;
-use crate::packs::adopt_for_restore;
+use crate::observer::from_backup::{self, Draft};
+use crate::packs::PackSettings;
 use crate::storage::Storage;
-
-/// Raft begins anew. Its index continues from the height.
-const TERM: u64 = 1;
-
-/// The data of one node, under construction.
-pub(super) struct NewData {
-    config: NodeConfig,
-    storage: Storage,
-}
 
 /// As [`restore_from`] the checkpoints.
 ///
@@ -68,10 +56,44 @@ pub fn restore_from(
             return Err(DataDirError::Exists(data_dir.display().to_string()).into());
         }
     }
-    let mut drafts = nodes.iter().map(NewData::begin).collect::<Result<Vec<_>, _>>()?;
+    let storages = nodes.iter().map(begin_node).collect::<Result<Vec<_>, _>>()?;
+    let new_data = |(node, storage): (&NodeConfig, &Storage)| NewData {
+        database: storage.database.clone(),
+        packs: node.packs.clone(),
+        owner: DataOwner::Node(node.replicas.iter().map(|replica| replica.chain).collect()),
+    };
+    let mut drafts: Vec<_> = nodes.iter().zip(&storages).map(new_data).collect();
     let (report, anchor) = replay(backup, manifest, genesis, start, Some(&mut drafts))?;
     nodes.iter().try_for_each(|node| restore_anchor(node, anchor))?;
-    drafts.into_iter().try_for_each(|draft| draft.finish(&report.manifest))?;
+    drop((drafts, storages));
+    nodes.iter().try_for_each(|node| finish_node(&node.data_dir, &report.manifest))?;
+    Ok(report)
+}
+
+/// Prepares states and blocks that an observer takes in place of its own at its next start. The cluster
+/// may have been restored from this backup, or may still be the one that it was taken of.
+///
+/// # Errors
+/// [`BackupError`]. The observer's own data stay as they are.
+pub fn restore_observer(
+    backup: &Backup,
+    genesis: &Genesis,
+    (data_dir, packs): (&Path, Option<&PackSettings>),
+    start: Start,
+) -> Result<Report, BackupError> {
+    let manifest = backup.manifest()?;
+    manifest.check_cluster(genesis)?;
+    data_dir::check_cluster(data_dir, &manifest.cluster)?;
+    let (draft, database) = Draft::begin(data_dir)?;
+    let owner = DataOwner::Observer(Vec::new());
+    let mut targets = [NewData { database, packs: packs.cloned(), owner }];
+    let (report, _) = replay(backup, manifest, genesis, start, Some(&mut targets))?;
+    let [NewData { database, owner: DataOwner::Observer(epochs), .. }] = targets else {
+        unreachable!("the owner does not change");
+    };
+    drop(database);
+    let tips = report.manifest.tips.values().map(|tip| tip.header.clone()).collect();
+    draft.finish(&from_backup::Contents { epochs, tips })?;
     Ok(report)
 }
 
@@ -85,74 +107,27 @@ fn restore_anchor(node: &NodeConfig, anchor: Option<Anchor>) -> Result<(), Backu
     }
 }
 
-impl NewData {
-    fn begin(config: &NodeConfig) -> Result<Self, BackupError> {
-        let draft = data_dir::restoring(&config.data_dir);
-        if draft.try_exists().map_err(at(&draft))? {
-            // What an interrupted restore has left may be damaged in any way.
-            if let Err(fault @ StorageFault::InUse(_)) = Storage::open(&draft, 0) {
-                return Err(fault.into());
-            }
-            fs::remove_dir_all(&draft).map_err(at(&draft))?;
+fn begin_node(config: &NodeConfig) -> Result<Storage, BackupError> {
+    let draft = data_dir::restoring(&config.data_dir);
+    if draft.try_exists().map_err(at(&draft))? {
+        // What an interrupted restore has left may be damaged in any way.
+        if let Err(fault @ StorageFault::InUse(_)) = Storage::open(&draft, 0) {
+            return Err(fault.into());
         }
-        data_dir::create(&draft, Origin::New, [])?;
-        Ok(Self { config: config.clone(), storage: Storage::open(&draft, 0)? })
+        fs::remove_dir_all(&draft).map_err(at(&draft))?;
     }
+    data_dir::create(&draft, Origin::New, [])?;
+    Ok(Storage::open(&draft, 0)?)
+}
 
-    pub(super) fn hosts(&self, chain: ChainId) -> bool {
-        self.config.replicas.iter().any(|replica| replica.chain == chain)
+fn finish_node(data_dir: &Path, manifest: &Manifest) -> Result<(), BackupError> {
+    let (draft, revocations) = (data_dir::restoring(data_dir), data_dir::revocations(data_dir));
+    let written = tributary_files::replace(&revocations, &manifest.revocations, PUBLIC_MODE);
+    written.map_err(at(&revocations))?;
+    data_dir::record_cluster(data_dir, &manifest.cluster)?;
+    // The log is the last: without it a node does not start.
+    for ((_, from), (_, to)) in data_dir::disks(&draft).iter().zip(data_dir::disks(data_dir)) {
+        tributary_files::rename(from, &to).map_err(at(&to))?;
     }
-
-    /// The lowest block that must be put here, because the node's packs end below it or it is recent.
-    /// `checkpoint` is a verified header of the chain.
-    pub(super) fn first_needed(
-        &self,
-        source: &ChainSource<'_>,
-        checkpoint: &Header,
-    ) -> Result<BlockHeight, BackupError> {
-        let hash_at = &mut |height| source.hash_at(height);
-        adopt_for_restore(&self.config, &self.storage, source.genesis, checkpoint, hash_at)
-            .map(BlockHeight::next)
-    }
-
-    pub(super) fn sealed(&self) -> SealedPages {
-        self.storage.database.sealed()
-    }
-
-    pub(super) fn put(&self, blocks: &[ArchivedBlock]) -> Result<(), BackupError> {
-        self.storage.blocks.put_blocks(&blocks.iter().map(stored).collect::<Vec<_>>())?;
-        let mut certified =
-            blocks.iter().filter_map(|it| Some((&it.header, it.certificate.as_ref()?)));
-        certified.try_for_each(|(header, certificate)| self.put_certificate(header, certificate))
-    }
-
-    pub(super) fn put_certificate(
-        &self,
-        header: &Header,
-        certificate: &Certificate,
-    ) -> Result<(), BackupError> {
-        Ok(self.storage.blocks.put_certificate(header, certificate)?)
-    }
-
-    /// Makes the chain's blocks durable too.
-    pub(super) fn end_chain(&mut self, ledger: &mut Ledger) -> Result<(), BackupError> {
-        let (header, pages) = (ledger.header().clone(), ledger.take_all_pages());
-        let checkpoint = Checkpoint { index: header.height.get(), term: TERM, header, pages };
-        Ok(self.storage.checkpoints.save(ledger.chain(), &checkpoint, true)?)
-    }
-
-    fn finish(self, manifest: &Manifest) -> Result<(), BackupError> {
-        let Self { config: NodeConfig { data_dir, .. }, storage } = self;
-        drop(storage);
-        let (draft, revocations) =
-            (data_dir::restoring(&data_dir), data_dir::revocations(&data_dir));
-        let written = tributary_files::replace(&revocations, &manifest.revocations, PUBLIC_MODE);
-        written.map_err(at(&revocations))?;
-        data_dir::record_cluster(&data_dir, &manifest.cluster)?;
-        // The log is the last: without it a node does not start.
-        for ((_, from), (_, to)) in data_dir::disks(&draft).iter().zip(data_dir::disks(&data_dir)) {
-            tributary_files::rename(from, &to).map_err(at(&to))?;
-        }
-        fs::remove_dir_all(&draft).map_err(at(&draft))
-    }
+    fs::remove_dir_all(&draft).map_err(at(&draft))
 }

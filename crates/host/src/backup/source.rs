@@ -108,6 +108,28 @@ impl ChainSource<'_> {
         Ok(executed)
     }
 
+    /// Blocks of format 1 lack their outcomes. If the range has any, this executes the chain from the
+    /// genesis up to the last of those, and the sink gets lower blocks too. Returns how many were executed,
+    /// and where the rest of the range begins.
+    pub fn execute_format_1(
+        &self,
+        (first, last): (BlockHeight, BlockHeight),
+        sink: Sink<'_>,
+    ) -> Result<(u64, BlockHeight), BackupError> {
+        let through = self.format_1_through().min(last);
+        if first > through {
+            return Ok((0, first));
+        }
+        let (mut ledger, mut sealed) = (self.genesis_state()?, ReplayedPages::new(Vec::new()));
+        let executed = self.execute(&mut ledger, &mut sealed, through, sink)?;
+        if ledger.header().hash(ledger.cluster()) != self.hash_at(through)? {
+            return Err(invalid(self.chain)(
+                "its blocks of format 1 do not lead to the later ones",
+            ));
+        }
+        Ok((executed, through.next()))
+    }
+
     /// Checks the blocks from `first` up to the state's last one, and executes none. Those of format 1
     /// come to the sink without outcomes.
     pub fn copy(

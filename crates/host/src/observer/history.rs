@@ -28,6 +28,7 @@ use super::alarm::Alarm;
 use super::executor::Executor;
 use super::fetcher::Fetcher;
 use super::followed::{Followed, Progress};
+use super::from_backup::Prepared;
 use super::state::State;
 use super::window::Tip;
 use super::{ObserverError, Shared, at, lock, read_if_present};
@@ -80,7 +81,16 @@ enum End {
 pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
     let folder = shared.data_dir.join(FOLDER);
     loop {
-        let history = Arc::new(History::open(shared, &folder)?);
+        let prepared = Prepared::find(&shared.data_dir)?;
+        if prepared.is_some() {
+            tracing::info!("the data from the backup wait until the HF chain tells its epochs");
+        }
+        while prepared.is_some() && !shared.restores.is_confirmed() {
+            if !shared.stop.pause(CHECK_INTERVAL) {
+                return Ok(());
+            }
+        }
+        let history = Arc::new(History::open(shared, &folder, prepared)?);
         *lock(&shared.history) = Some(Arc::clone(&history));
         let mut threads = Threads::default();
         let ended = history.follow_chains(shared, &mut threads);
@@ -100,10 +110,14 @@ pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
 }
 
 impl History {
-    fn open(shared: &Shared, folder: &Path) -> Result<Self, ObserverError> {
+    fn open(
+        shared: &Shared,
+        folder: &Path,
+        prepared: Option<Prepared>,
+    ) -> Result<Self, ObserverError> {
         let epochs = shared.restores.verified();
         let own = folder.join(epochs.present().map_or("first".to_owned(), |id| id.to_string()));
-        let is_new = !own.try_exists().map_err(at(&own))?;
+        let is_new = prepared.is_some() || !own.try_exists().map_err(at(&own))?;
         tributary_files::create_directory(folder).map_err(at(folder))?;
         let others = entries(folder)?.into_iter().filter(|path| *path != own);
         let others: Vec<_> = others.filter(|path| path.is_dir()).collect();
@@ -111,6 +125,7 @@ impl History {
             Alarm::set_all_aside(&shared.data_dir)?;
         }
         let caught_up = take_caught_up(folder)?.filter(|_| !is_new).unwrap_or_default();
+        prepared.map(|prepared| prepared.take(&epochs, &own)).transpose()?;
         let database = Database::open(&own, DatabaseLimits::default())?;
         others.iter().try_for_each(|path| std::fs::remove_dir_all(path).map_err(at(path)))?;
         let (stop, settings) = (Arc::default(), shared.packs.as_ref());
@@ -252,6 +267,7 @@ fn follow(
     let state = State::load(&history.genesis(), chain, &history.checkpoints, sealed)?;
     let (header, set) = (state.ledger.header().clone(), state.ledger.validator_set().clone());
     tracing::info!("following chain {chain} from block {}", header.height);
+    followed.handle.missing.state_is_at(header.clone());
     let (sender, fetched) = bounded(1);
     let fetcher = Fetcher::new(parts, sender, Tip::new(shared.cluster, header, set));
     let fetcher = shared.supervisor.thread(&format!("fetcher-{chain}"), move || fetcher.run())?;
@@ -274,7 +290,7 @@ fn follow(
 }
 
 /// Has the chain's blocks packed. Until the returned value is dropped, it also fetches those again that
-/// are found damaged.
+/// are found damaged, and adopts the packs below the blocks from a backup.
 fn start_upkeep(
     shared: &Arc<Shared>,
     history: &History,
@@ -293,6 +309,7 @@ fn start_upkeep(
         peers: Box::new(move || own.nodes.of(chain)),
         refusals: Arc::default(),
     });
+    let backfill = backfill.with_packs(history.packs.clone());
     let _entered = shared.runtime.enter();
     shared.supervisor.task(&format!("repairs-{chain}"), async {
         tokio::select! {

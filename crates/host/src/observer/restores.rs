@@ -67,6 +67,12 @@ impl Restores {
         is_unasked.then_some("the observer is asking the HF chain for restores")
     }
 
+    /// Whether a majority has told the verified epochs since the start, and no others since.
+    pub fn is_confirmed(&self) -> bool {
+        let known = lock(&self.known);
+        known.confirmed.is_some() && !known.is_disputed
+    }
+
     pub fn is_confirmed_after(&self, own: &Epochs, time: Instant) -> bool {
         let known = lock(&self.known);
         *known.verified == *own && known.confirmed.is_some_and(|confirmed| confirmed > time)
@@ -135,7 +141,7 @@ fn adopt(shared: &Shared, proof: &EpochsProof, epochs: &Epochs) -> Result<(), Ob
     let path = shared.data_dir.join(FILE);
     let text = serde_json::to_string_pretty(proof).map_err(at(&path))?;
     tributary_files::replace(&path, text, PUBLIC_MODE).map_err(at(&path))?;
-    tracing::warn!("the cluster is {epochs}: the observer executes its blocks from the genesis");
+    tracing::warn!("the cluster is {epochs}: the observer gives up its blocks");
     let (verified, confirmed) = (Arc::new(epochs.clone()), Some(Instant::now()));
     *lock(&shared.restores.known) = Known { verified, confirmed, is_disputed: false };
     Ok(())

@@ -8,15 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tributary_chain::Header;
-use tributary_ledger::Genesis;
 use tributary_replica::store::{BlockStore as _, StorageFault};
 use tributary_storage::PackId;
 use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
 use tributary_wire::node::BLOCKS_PER_REPLY_MAX;
 
-use super::{Packs, PacksError, Removal, measure, names};
-use crate::config::NodeConfig;
-use crate::storage::Storage;
+use super::{Packs, PacksError, measure, names};
 
 const LISTING_AGE_MAX: Duration = Duration::from_secs(10);
 
@@ -31,27 +28,6 @@ pub enum Adoption {
     OnlyBefore(TimeMs),
     /// No pack ends near, or the store fails.
     Nothing,
-}
-
-/// Returns the height up to which the node's store has a chain's blocks, so that a restore need not copy
-/// them. It reads the heads of all those packs and records the highest, and the node adopts the others after its start.
-///
-/// `trusted` is the header that is restored. `hash_at` gives the hash of an ancestor of it.
-///
-/// # Errors
-/// [`PacksError`] if the store fails, and those of `hash_at`.
-pub fn adopt_for_restore<E: From<PacksError>>(
-    config: &NodeConfig,
-    storage: &Storage,
-    genesis: &Genesis,
-    trusted: &Header,
-    hash_at: &mut dyn FnMut(BlockHeight) -> Result<Hash, E>,
-) -> Result<BlockHeight, E> {
-    let (settings, stop) = (config.packs.as_ref(), Arc::default());
-    match Packs::open(settings, &storage.database, genesis, Removal::AfterBackup, &stop)? {
-        Some(packs) => packs.adopt_highest(trusted, hash_at),
-        None => Ok(BlockHeight::new(0)),
-    }
 }
 
 impl Packs {
@@ -115,7 +91,14 @@ impl Packs {
         Ok(below.map_or(Adoption::Nothing, Adoption::EndsAt))
     }
 
-    pub(super) fn adopt_highest<E: From<PacksError>>(
+    /// Returns the height up to which a restore need not copy a chain's blocks. It reads and records only
+    /// the highest old pack. The process adopts the lower ones after its start.
+    ///
+    /// `trusted` is the header that is restored. `hash_at` gives the hash of an ancestor of it.
+    ///
+    /// # Errors
+    /// [`PacksError`] if the store fails, and those of `hash_at`.
+    pub fn adopt_highest<E: From<PacksError>>(
         &self,
         trusted: &Header,
         hash_at: &mut dyn FnMut(BlockHeight) -> Result<Hash, E>,
@@ -124,53 +107,47 @@ impl Packs {
             return Ok(BlockHeight::new(0));
         }
         self.check_store()?;
+        let is_old = |pack: &PackId| self.is_old(pack, trusted.time);
         let mut end = trusted.height;
-        for folder in (0..=names::folder_of(end)).rev() {
-            let mut packs = self.listed(trusted.chain, folder)?.1.clone();
-            packs.retain(|pack| self.is_old(pack, trusted.time));
-            packs.sort_by_key(|pack| pack.last);
-            for pack in packs.iter().rev() {
-                if pack.last >= end || hash_at(pack.last)? != pack.hash {
-                    continue;
-                }
-                match self.highest_hole(pack)? {
-                    Some(hole) => end = hole,
-                    None if self.record_adopted(pack)?.is_some() => return Ok(pack.last),
-                    None => {}
-                }
-            }
-        }
-        Ok(BlockHeight::new(0))
-    }
-
-    /// Follows the heads from `top` down to block 1. Returns the last height of the first pack that is
-    /// missing or damaged.
-    fn highest_hole(&self, top: &PackId) -> Result<Option<BlockHeight>, PacksError> {
-        let mut pack = *top;
-        loop {
-            let parent = match self.parent_of(&pack) {
-                Ok(parent) => parent,
+        while let Some(pack) = self.highest_below(trusted.chain, end, &is_old, hash_at)? {
+            match self.record_adopted(&pack) {
+                Ok(Some(_)) => return Ok(pack.last),
+                Ok(None) => {}
+                Err(error @ PacksError::Storage(_)) => return Err(error.into()),
                 Err(error) => {
                     // The fault is the pack's only if the store still works.
                     self.check_store()?;
                     tracing::warn!("the blocks from this pack on are copied: {error}");
-                    return Ok(Some(pack.last));
                 }
-            };
-            let below = BlockHeight::new(pack.first.get() - 1);
-            if below.get() == 0 {
-                return Ok(None);
             }
-            let listed = self.listed(pack.chain, names::folder_of(below))?;
-            match listed.1.iter().find(|it| (it.last, it.hash) == (below, parent)) {
-                Some(next) => pack = *next,
-                None => return Ok(Some(below)),
+            end = pack.last;
+        }
+        Ok(BlockHeight::new(0))
+    }
+
+    /// The highest wanted pack that ends below `end`, and whose name has the chain's hash.
+    pub(super) fn highest_below<E: From<PacksError>>(
+        &self,
+        chain: ChainId,
+        end: BlockHeight,
+        is_wanted: &dyn Fn(&PackId) -> bool,
+        hash_at: &mut dyn FnMut(BlockHeight) -> Result<Hash, E>,
+    ) -> Result<Option<PackId>, E> {
+        for folder in (0..=names::folder_of(end)).rev() {
+            let mut packs = self.listed(chain, folder)?.1.clone();
+            packs.retain(|pack| pack.last < end && is_wanted(pack));
+            packs.sort_by_key(|pack| pack.last);
+            for pack in packs.into_iter().rev() {
+                if hash_at(pack.last)? == pack.hash {
+                    return Ok(Some(pack));
+                }
             }
         }
+        Ok(None)
     }
 
     /// Verifies a pack's head and its length, and returns the hash before it.
-    fn parent_of(&self, pack: &PackId) -> Result<Hash, PacksError> {
+    pub(super) fn parent_of(&self, pack: &PackId) -> Result<Hash, PacksError> {
         let reader = self.reader(pack, &self.remote);
         let (outline, size) =
             (reader.outline()?, self.remote.size(&names::of(&self.cluster, pack))?);
@@ -195,7 +172,7 @@ impl Packs {
         self.keep_ms.is_some_and(|keep_ms| now.since_ms(pack.time) > keep_ms)
     }
 
-    fn listed(
+    pub(super) fn listed(
         &self,
         chain: ChainId,
         folder: u64,

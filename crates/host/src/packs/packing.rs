@@ -3,7 +3,6 @@
 //! A pack begins after the one before it. It ends with the block that fills it, or before the first block
 //! of another hour. So replicas with the same blocks choose the same bounds, and one upload serves all.
 
-use bytes::Bytes;
 use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_chain::epoch::ShortId;
 use tributary_chain::{Body, Header};
@@ -29,6 +28,31 @@ pub struct Draft {
     bytes: u64,
 }
 
+impl Draft {
+    pub fn beginning_at(first: BlockHeight) -> Self {
+        Self { first, ..Self::default() }
+    }
+
+    pub fn next(&self) -> BlockHeight {
+        self.last.as_ref().map_or(self.first, |header| header.height.next())
+    }
+
+    pub fn is_full(&self, pack_bytes: u64) -> bool {
+        self.bytes >= pack_bytes || self.next().get() - self.first.get() >= PACK_BLOCKS_MAX
+    }
+
+    /// Returns false if the block is of another hour, and so begins the next pack.
+    pub fn add(&mut self, block: &StoredBlock) -> bool {
+        let hour = |header: &Header| header.time.get() / HOUR_MS;
+        if self.last.as_ref().is_some_and(|last| hour(last) != hour(&block.header)) {
+            return false;
+        }
+        self.bytes += format::weight(block);
+        self.last = Some(block.header.clone());
+        true
+    }
+}
+
 impl Packs {
     /// Uploads and records the chain's next pack if it is complete. Returns whether more can be done now.
     pub(super) fn pack(&self, of: &PackedChain, draft: &mut Draft) -> Result<bool, PacksError> {
@@ -40,10 +64,11 @@ impl Packs {
             return Ok(true);
         }
         if draft.first != packed.next() {
-            *draft = Draft { first: packed.next(), ..Draft::default() };
+            *draft = Draft::beginning_at(packed.next());
         }
         let stored = self.extend(chain, draft, recorded).and_then(|last| {
-            let pack = last.map(|last| self.pack_id(chain, draft.first, last)).transpose()?;
+            let last = last.map(|last| self.own_block(chain, last)).transpose()?;
+            let pack = last.map(|last| self.pack_id(draft.first, &last));
             pack.map(|pack| self.store(&pack).map(|ids| (pack, ids))).transpose()
         });
         match stored {
@@ -69,14 +94,7 @@ impl Packs {
 
     /// Uploads a pack unless the store has it. Then reads it from there, and verifies all of it.
     pub(super) fn store(&self, pack: &PackId) -> Result<Vec<FrameIds>, PacksError> {
-        let name = names::of(&self.cluster, pack);
-        if self.remote.size(&name)?.is_none() {
-            self.check_store()?;
-            let place = format!("{} (not uploaded)", self.remote.place_of(&name));
-            let made = InMemory { place, start: 0, bytes: self.encode(pack, name.clone())? };
-            self.reader(pack, &made).verify()?;
-            self.remote.put_new(&name, made.bytes)?;
-        }
+        self.upload(pack, |writer| self.encode(pack, writer))?;
         let reader = self.reader(pack, &self.remote);
         let Verified { certified, ids } = reader.verify()?;
         let uncertified = longest_uncertified(pack, &certified);
@@ -86,6 +104,25 @@ impl Packs {
             return Err(reader.damaged(format!("{uncertified} blocks in a row lack a certificate")));
         }
         Ok(ids)
+    }
+
+    /// Returns false if the store has the pack already. `fill` gives the writer its blocks.
+    pub(super) fn upload(
+        &self,
+        pack: &PackId,
+        fill: impl FnOnce(&mut PackWriter<'_>) -> Result<(), PacksError>,
+    ) -> Result<bool, PacksError> {
+        let name = names::of(&self.cluster, pack);
+        if self.remote.size(&name)?.is_some() {
+            return Ok(false);
+        }
+        self.check_store()?;
+        let mut writer = PackWriter::new(&self.key, name.clone(), self.pack_bytes);
+        fill(&mut writer)?;
+        let place = format!("{} (not uploaded)", self.remote.place_of(&name));
+        let made = InMemory { place, start: 0, bytes: writer.finish() };
+        self.reader(pack, &made).verify()?;
+        self.remote.put_new(&name, made.bytes).map(|()| true)
     }
 
     /// Makes sure that this is the store of the recorded packs, and that its users have this key.
@@ -114,56 +151,39 @@ impl Packs {
         // Later blocks may still get certificates.
         let Some((certified, _)) = self.local.last_certificate(chain)? else { return Ok(None) };
         loop {
-            let last = draft.last.as_ref().map(|header| header.height);
-            let next = last.map_or(draft.first, BlockHeight::next);
+            let (last, next) = (draft.last.as_ref().map(|header| header.height), draft.next());
             if let Some(recorded) = recorded.filter(|recorded| next >= *recorded) {
                 return Ok(Some(BlockHeight::new(recorded.get() - 1)));
             }
-            if draft.bytes >= self.pack_bytes || next.get() - draft.first.get() >= PACK_BLOCKS_MAX {
+            if draft.is_full(self.pack_bytes) {
                 return Ok(last);
             }
             if next > certified.height {
                 return Ok(None);
             }
-            let block = self.own_block(chain, next)?;
-            let hour = |header: &Header| header.time.get() / HOUR_MS;
-            if draft.last.as_ref().is_some_and(|last| hour(last) != hour(&block.header)) {
+            if !draft.add(&self.own_block(chain, next)?) {
                 return Ok(last);
             }
-            draft.bytes += format::weight(&block);
-            draft.last = Some(block.header);
         }
     }
 
-    fn pack_id(
-        &self,
-        chain: ChainId,
-        first: BlockHeight,
-        last: BlockHeight,
-    ) -> Result<PackId, PacksError> {
-        let StoredBlock { header, body, .. } = self.own_block(chain, last)?;
+    pub(super) fn pack_id(&self, first: BlockHeight, last: &StoredBlock) -> PackId {
+        let StoredBlock { header, body, .. } = last;
         // After a restore, the epoch's id replaces the first bytes of the body's root.
-        let is_restored = header.body_root != Body::root_of_bytes(&body);
+        let is_restored = header.body_root != Body::root_of_bytes(body);
         let epoch = if is_restored { ShortId::of(&header.body_root).0 } else { 0 };
-        Ok(PackId {
-            chain,
-            first,
-            last,
-            time: header.time,
-            epoch,
-            hash: header.hash(&self.cluster),
-        })
+        let Header { chain, height, time, .. } = *header;
+        PackId { chain, first, last: height, time, epoch, hash: header.hash(&self.cluster) }
     }
 
-    fn encode(&self, pack: &PackId, name: String) -> Result<Bytes, PacksError> {
-        let mut writer = PackWriter::new(&self.key, name, self.pack_bytes);
+    fn encode(&self, pack: &PackId, writer: &mut PackWriter<'_>) -> Result<(), PacksError> {
         for height in (pack.first.get()..=pack.last.get()).map(BlockHeight::new) {
             let block = self.own_block(pack.chain, height)?;
             let certified = self.local.certificate_from(pack.chain, height)?;
             let certified = certified.filter(|(header, _)| *header == block.header);
             writer.push(block, certified.map(|(_, certificate)| certificate));
         }
-        Ok(writer.finish())
+        Ok(())
     }
 
     fn own_block(&self, chain: ChainId, height: BlockHeight) -> Result<StoredBlock, PacksError> {

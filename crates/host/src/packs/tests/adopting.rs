@@ -148,9 +148,59 @@ async fn a_restore_copies_only_the_blocks_above_the_packs_of_its_own_chain() {
     let files = files(store.path());
     fs::write(&files[3], "no pack at all").unwrap();
     assert_eq!(restore(&new(), &blocks), Ok(30));
-    fs::remove_file(&files[2]).unwrap();
-    assert_eq!(restore(&new(), &chain(66)), Ok(20), "the backup must fill the gap");
-    let content = fs::read(&files[1]).unwrap();
-    fs::write(&files[1], &content[..content.len() - 1]).unwrap();
-    assert_eq!(restore(&new(), &blocks), Ok(10));
+    let content = fs::read(&files[2]).unwrap();
+    fs::write(&files[2], &content[..content.len() - 1]).unwrap();
+    assert_eq!(restore(&new(), &blocks), Ok(20));
+    assert_eq!(restore(&new(), &chain(66)), Ok(50), "it reads no lower pack");
+}
+
+impl BlockOrigin for Vec<ArchivedBlock> {
+    type Error = PacksError;
+
+    fn hash_at(&self, height: BlockHeight) -> Result<Hash, PacksError> {
+        Ok(rules().hash(&self[usize::try_from(height.get()).unwrap() - 1].header))
+    }
+
+    fn blocks(
+        &self,
+        heights: RangeInclusive<BlockHeight>,
+        each: &mut dyn FnMut(&ArchivedBlock) -> Result<(), PacksError>,
+    ) -> Result<(), PacksError> {
+        self.iter().filter(|it| heights.contains(&it.header.height)).try_for_each(each)
+    }
+}
+
+#[tokio::test]
+async fn packs_that_are_made_again_have_the_names_of_the_lost_ones() {
+    // Block 24 begins another hour, and the chain is restored after block 25.
+    let later = |header: &mut Header| header.time = header.time.plus_ms(HOUR_MS - 24_000);
+    for blocks in [changed_chain(66, later), restored(66)] {
+        let store = tempfile::tempdir().unwrap();
+        Node::after(store.path(), &chain(66));
+        let others = files(store.path());
+        let node = Node::after(store.path(), &blocks);
+        let all = files(store.path());
+        let own: Vec<_> = all.iter().filter(|it| !others.contains(it)).collect();
+        let repack =
+            || Node::new(store.path(), None).packs.repack((CHAIN, at(66)), &blocks).unwrap();
+        let whole = repack();
+        assert_eq!((whole.made, whole.damaged.len()), (0, 0));
+
+        for lost in [own[0], own[1], own[own.len() - 1]] {
+            fs::remove_file(lost).unwrap();
+        }
+        fs::write(own[2], "no pack at all").unwrap();
+        let Repacked { found, made, damaged } = repack();
+        assert_eq!((found, made, damaged.len()), (whole.found - 4, 3, 1), "{damaged:?}");
+        fs::remove_file(own[2]).unwrap();
+        assert_eq!(repack().made, 1);
+        assert_eq!(files(store.path()), all);
+        node.check_reads(&blocks);
+        let new = Node::new(store.path(), Some(KEEP_MS));
+        assert!(join(&new, &blocks).await[0] > 40);
+
+        fs::remove_dir_all(store.path()).unwrap();
+        fs::create_dir(store.path()).unwrap();
+        assert_eq!(repack().made, whole.found);
+    }
 }

@@ -1,0 +1,23 @@
+//! A gateway that reads from the observer.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{Api, payment};
+use crate::cluster::{Cluster, SMALL, wait_until};
+
+#[test]
+fn it_shows_balances_and_payments_and_pays_nothing() {
+    let cluster = Cluster::up(&[SMALL, &["--warehouse"]].concat());
+    cluster.open_market();
+    let id = cluster.id_of("pay ann shop 2.50");
+    let api = Api::start(&cluster, &["--observer"]);
+    wait_until("the observer has the payment", Duration::from_secs(90), || {
+        api.get("/v1/customers/ann").json["balance"] == "9750"
+    });
+    api.get(&format!("/v1/payments/{id}")).is(200, &json!({"amount": "250"}));
+    let refused = api.pay("order-1", &payment(100));
+    assert!(refused.status >= 400 && refused.text.contains("only answers reads"), "{refused:?}");
+    assert_eq!(cluster.json(&["account", "ann"])["balance"], "9750");
+}
