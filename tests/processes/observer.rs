@@ -49,14 +49,18 @@ fn wait_for_same(cluster: &Cluster, line: &str) {
 }
 
 /// A `client.toml` that names the observer.
-fn observer_config(cluster: &Cluster) -> ClientConfig {
+pub fn observer_client_file(cluster: &Cluster) -> std::path::PathBuf {
     let file = |name| cluster.path().join(name);
     let address = Topology::load(&file("topology.toml")).expect("read").observers[0].address;
     let usual = std::fs::read_to_string(file("client.toml")).expect("read");
     let usual: Vec<_> = usual.lines().filter(|line| !line.starts_with("routers")).collect();
     let text = format!("routers = ['{address}']\nobserver = 'observer'\n{}", usual.join("\n"));
     std::fs::write(file("reports.toml"), text).expect("written");
-    ClientConfig::load(&file("reports.toml")).expect("valid")
+    file("reports.toml")
+}
+
+fn observer_config(cluster: &Cluster) -> ClientConfig {
+    ClientConfig::load(&observer_client_file(cluster)).expect("valid")
 }
 
 /// The observer's verdicts on a payment whose id has long expired, without a key and with one.
