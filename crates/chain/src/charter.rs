@@ -56,14 +56,14 @@ canonical!(MemberKeys { member: Member, batch_keys: Vec<PublicKey>, cas: Vec<CaC
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ActionClass {
-    /// Versions and limits of the rules, and placement rules.
+    /// Versions and limits of the rules, placement rules, the cluster's policies, and quotas.
     Rules,
     /// Changes of validators, and new chains.
     Validators,
     /// Moves between approved chains.
     Slots,
     Assets,
-    /// Who is a member, suspensions, and changes of the requirements.
+    /// Who is a member, suspensions, regulators, and changes of the requirements.
     Members,
     /// New keys for a member that has lost its own.
     Recovery,

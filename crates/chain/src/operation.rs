@@ -13,8 +13,11 @@ use tributary_types::{
 
 use crate::charter::CharterChange;
 use crate::clearing::{AgentOrder, ClearingChange};
+use crate::compliance::ComplianceChange;
 use crate::placement::PlaceAccount;
+use crate::policy::profile::ProfileChange;
 use crate::record::{AddDocument, AnswerDocument};
+use crate::regulator::SignedOrder;
 use crate::resolution::Ballot;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
@@ -101,6 +104,12 @@ pub enum Action {
     ChangeClearing(Box<ClearingChange>),
     /// HF chain: a settlement agent confirms a wire or closes a window.
     Clear(Box<AgentOrder>),
+    /// HF chain: publishes or releases a policy, appoints a regulator, or sets a quota.
+    ChangeCompliance(Box<ComplianceChange>),
+    /// User chain: changes the level and tags of a user account.
+    ChangeProfile(Box<ProfileChange>),
+    /// The account's chain: executes a regulator's order.
+    Enforce(Box<SignedOrder>),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -120,6 +129,9 @@ canonical_enum!(Action, "action", {
     15 => ChangeSigners(Box<SignersOrder>),
     16 => ChangeClearing(Box<ClearingChange>),
     17 => Clear(Box<AgentOrder>),
+    18 => ChangeCompliance(Box<ComplianceChange>),
+    19 => ChangeProfile(Box<ProfileChange>),
+    20 => Enforce(Box<SignedOrder>),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -146,10 +158,14 @@ pub enum Target {
     Proposals(ChainId),
     /// A record, on the HF chain. The record says which institutions may write to it.
     Record,
-    /// A user account, on the chain that has its slot. Its owner's signature gives the right.
+    /// A user account, on the chain that has its slot. The signatures of its owner or a regulator give the right.
     OwnAccount(AccountId),
     /// The clearing of an asset, on the HF chain, by its settlement agent.
     Scheme,
+    /// A policy of this institution, on the HF chain, by itself.
+    OwnPolicy(InstitutionId),
+    /// A merchant, on the HF chain. A regulator's signatures give the right.
+    SupervisedMerchant,
 }
 
 /// What an action means for the payments that follow it.
@@ -200,6 +216,15 @@ impl Action {
             },
             Self::ChangeCharter(_) | Self::ChangeClearing(_) => (8, Cluster, AllowsPayments),
             Self::Clear(_) => (8, Target::Scheme, Other),
+            Self::ChangeCompliance(change) => match change.owner() {
+                Some(owner) => (8, Target::OwnPolicy(owner), AllowsPayments),
+                None => (8, Cluster, AllowsPayments),
+            },
+            Self::ChangeProfile(change) => (8, User(change.account), Other),
+            Self::Enforce(signed) if signed.order.account.is_user() => {
+                (8, Target::OwnAccount(signed.order.account), Other)
+            }
+            Self::Enforce(_) => (8, Target::SupervisedMerchant, Other),
             Self::Vote(ballot) => (8, Proposals(ballot.chain), Other),
             Self::AddDocument(_) | Self::AnswerDocument(_) => (8, Record, Other),
             Self::ChangeSigners(order) => match order.change {
@@ -249,7 +274,20 @@ impl Action {
             | Target::Merchant(_)
             | Target::Cluster
             | Target::Record
+            | Target::OwnPolicy(_)
+            | Target::SupervisedMerchant
             | Target::Scheme => None,
+        }
+    }
+
+    /// The keys and signatures in it that a chain verifies one by one.
+    #[must_use]
+    pub fn verifications(&self) -> usize {
+        match self {
+            Self::ChangeSigners(order) => order.verifications(),
+            Self::ChangeCompliance(change) => change.verifications(),
+            Self::Enforce(signed) => signed.signatures.len(),
+            _ => 0,
         }
     }
 

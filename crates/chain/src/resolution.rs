@@ -10,6 +10,7 @@ use tributary_types::{
 
 use crate::charter::{Adoption, CharterChange, Member};
 use crate::clearing::ClearingChange;
+use crate::compliance::ComplianceChange;
 use crate::epoch::ShortId;
 use crate::membership::Departure;
 use crate::operation::{Action, InstitutionKey, RegistryChange};
@@ -30,6 +31,7 @@ pub enum AdminAction {
     ChangeValidators(ChangeValidators),
     ChangeCharter(Box<CharterChange>),
     ChangeClearing(Box<ClearingChange>),
+    ChangeCompliance(Box<ComplianceChange>),
 }
 canonical_enum!(AdminAction, "administrative action", {
     6 => Register(RegistryChange),
@@ -38,6 +40,7 @@ canonical_enum!(AdminAction, "administrative action", {
     10 => ChangeValidators(ChangeValidators),
     11 => ChangeCharter(Box<CharterChange>),
     16 => ChangeClearing(Box<ClearingChange>),
+    18 => ChangeCompliance(Box<ComplianceChange>),
 });
 
 /// What members decide on.
@@ -94,7 +97,13 @@ impl AdminAction {
             Action::ChangeValidators(order) => Self::ChangeValidators(*order),
             Action::ChangeCharter(change) => Self::ChangeCharter(change.clone()),
             Action::ChangeClearing(change) => Self::ChangeClearing(change.clone()),
+            Action::ChangeCompliance(change) if change.owner().is_none() => {
+                Self::ChangeCompliance(change.clone())
+            }
             Action::OpenAccount(_)
+            | Action::ChangeCompliance(_)
+            | Action::ChangeProfile(_)
+            | Action::Enforce(_)
             | Action::PlaceAccount(_)
             | Action::SetAccountStatus(_)
             | Action::OpenMerchant(_)
@@ -117,6 +126,7 @@ impl AdminAction {
             Self::Register(_)
             | Self::ChangeShape(_)
             | Self::ChangeCharter(_)
+            | Self::ChangeCompliance(_)
             | Self::ChangeClearing(_) => hf_chain,
         }
     }
@@ -169,6 +179,7 @@ impl From<AdminAction> for Action {
             AdminAction::ChangeShape(change) => Self::ChangeShape(change),
             AdminAction::ChangeValidators(order) => Self::ChangeValidators(order),
             AdminAction::ChangeClearing(change) => Self::ChangeClearing(change),
+            AdminAction::ChangeCompliance(change) => Self::ChangeCompliance(change),
             AdminAction::ChangeCharter(change) => Self::ChangeCharter(change),
         }
     }
@@ -183,6 +194,12 @@ impl From<CharterChange> for AdminAction {
 impl From<ClearingChange> for AdminAction {
     fn from(change: ClearingChange) -> Self {
         Self::ChangeClearing(Box::new(change))
+    }
+}
+
+impl From<ComplianceChange> for AdminAction {
+    fn from(change: ComplianceChange) -> Self {
+        Self::ChangeCompliance(Box::new(change))
     }
 }
 

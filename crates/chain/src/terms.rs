@@ -8,7 +8,8 @@ mod encoding;
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, Domain, Hash, Link, PaymentId, PaymentRecord, Receipt, canonical,
+    AccountId, Amount, Domain, Hash, InstitutionId, Link, PaymentId, PaymentRecord, Receipt,
+    TimeMs, canonical,
 };
 
 use crate::certificate::Certificate;
@@ -28,6 +29,11 @@ pub struct Terms {
     pub document: Option<DocumentFingerprint>,
     /// Of the payer's signers, from version 8 on. It is no part of [`Terms::content`].
     pub joint_signature: Option<Box<JointSignature>>,
+    /// The most that the payer agrees to pay in fees, from version 8 on.
+    pub fee_max: Option<Amount>,
+    /// Of the signers that rules name, over [`approval_message`], from version 8 on. It is no part of
+    /// [`Terms::content`].
+    pub approval: Option<Box<JointSignature>>,
 }
 
 /// The terms of one payment of a batch or request.
@@ -192,13 +198,21 @@ impl Terms {
     /// Terms with nothing but a key and a purpose.
     #[must_use]
     pub const fn new(key: Option<CallerKey>, purpose: Purpose) -> Self {
-        Self { key, purpose, document: None, joint_signature: None }
+        Self { key, purpose, document: None, joint_signature: None, fee_max: None, approval: None }
     }
 
     /// Whether older rules and programs must refuse them. The alias of a key can be removed instead.
     #[must_use]
     pub const fn need_version_8(&self) -> bool {
-        self.document.is_some() || self.joint_signature.is_some() || self.purpose.is_split_capture()
+        self.document.is_some()
+            || self.joint_signature.is_some()
+            || self.purpose.is_split_capture()
+            || self.are_for_policies()
+    }
+
+    #[must_use]
+    pub const fn are_for_policies(&self) -> bool {
+        self.fee_max.is_some() || self.approval.is_some()
     }
 
     /// The legs besides the payment's own. Each counts as a payment in the limits of requests,
@@ -227,9 +241,10 @@ impl Terms {
         FIXED_BYTES
             + if self.has_key_alias() { u128::BYTES_MIN } else { 0 }
             + if self.document.is_some() { DocumentFingerprint::BYTES_MIN } else { 0 }
-            + self.joint_signature.as_ref().map_or(0, |it| {
-                JointSignature::BYTES_MIN + it.signatures.len() * KeySignature::BYTES_MIN
-            })
+            + if self.fee_max.is_some() { Amount::BYTES_MIN } else { 0 }
+            + (self.joint_signature.iter().chain(&self.approval))
+                .map(|it| JointSignature::BYTES_MIN + it.signatures.len() * KeySignature::BYTES_MIN)
+                .sum::<usize>()
             + match &self.purpose {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
                 Purpose::SplitCapture(it) => u32::BYTES_MIN + it.legs.len() * Leg::BYTES_MIN,
@@ -271,6 +286,8 @@ impl Terms {
             self.purpose.encode(&mut bytes);
         }
         self.document.inspect(|document| document.encode(&mut bytes));
+        // It is shorter than a fingerprint, so the length tells which of the two there are.
+        self.fee_max.inspect(|most| most.encode(&mut bytes));
         Domain::Terms.hash(&bytes[PaymentId::BYTES_MIN..])
     }
 }
@@ -283,6 +300,19 @@ pub fn owner_message(cluster: &Hash, record: &PaymentRecord, terms: Option<&Term
     let Some(terms) = terms else { return plain };
     let keep_ms = terms.key.map(|key| key.keep_ms);
     Domain::SignedTerms.hash_value(&((plain, terms.content(record)), keep_ms))
+}
+
+/// What the signers of an approval sign. Like the payer's signers, they sign the idempotency key and not the id.
+/// `sender` submits the payment.
+#[must_use]
+pub fn approval_message(
+    cluster: &Hash,
+    sender: InstitutionId,
+    record: &PaymentRecord,
+    terms: &Terms,
+    expires: TimeMs,
+) -> Hash {
+    Domain::Approval.hash_value(&((*cluster, sender), (terms.content(record), expires)))
 }
 
 /// All legs of a split as payments.

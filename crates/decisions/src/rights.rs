@@ -6,8 +6,10 @@
 use std::fmt;
 
 use tributary_chain::clearing::ClearingChange;
+use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::record::Record;
 use tributary_chain::resolution::AdminAction;
+use tributary_chain::{Action, Operation};
 use tributary_ledger::clearing::Viewer;
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
@@ -130,12 +132,16 @@ impl Reader {
             AnswerValue::OutcomeProof(Some(proof)) => match &proof.subject {
                 OutcomeSubject::Payment(record) if let Ok(payment) = record.parse() => {
                     (either(payment.debit, payment.credit) || self.covers_institution(submitter))
-                        && !self.would_learn_balance(&payment, &proof.receipt)
+                        && !self.would_learn_too_much(&payment, &proof.receipt)
                 }
+                // Any institution can submit an order, and the account's own must be able to prove it.
+                OutcomeSubject::Operation(Operation {
+                    action: Action::Enforce(signed), ..
+                }) if self == Self::Institution(signed.order.account.institution()) => true,
                 _ => self.covers_institution(submitter),
             },
             AnswerValue::Events(events) => {
-                events.entries.iter_mut().for_each(|entry| self.hide_balance(entry));
+                events.entries.iter_mut().for_each(|entry| self.hide_detail(entry));
                 true
             }
             AnswerValue::StuckSlots(stuck) => {
@@ -154,13 +160,13 @@ impl Reader {
                 true
             }
             AnswerValue::Governance(view) => {
-                self.hide_openings(
+                self.hide_from_outsiders(
                     view.proposals.iter_mut().flat_map(|it| &mut it.0.resolution.actions),
                 );
                 true
             }
             AnswerValue::Acts(acts) => {
-                self.hide_openings(acts.iter_mut().map(|it| &mut it.action));
+                self.hide_from_outsiders(acts.iter_mut().map(|it| &mut it.action));
                 true
             }
             AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
@@ -172,6 +178,7 @@ impl Reader {
             AnswerValue::Payment(None)
             | AnswerValue::Clearing(_)
             | AnswerValue::ClearingProof(_)
+            | AnswerValue::Compliance(_)
             | AnswerValue::Records(_)
             | AnswerValue::RecordProof(_)
             | AnswerValue::OutcomeProof(None)
@@ -231,7 +238,7 @@ impl Reader {
         if submitter.is_some_and(|it| self.ignores(payment, found.receipt.code, it)) {
             return false;
         }
-        if self.would_learn_balance(payment, &found.receipt) {
+        if self.would_learn_too_much(payment, &found.receipt) {
             found.receipt = Receipt::repeating(found.receipt.code, found.position);
         }
         self.covers(payment.debit)
@@ -243,25 +250,37 @@ impl Reader {
         self == Self::Unrestricted || Some(self) == institution.map(Self::Institution)
     }
 
-    /// Members vote on all opening positions, so only they and auditors see them.
-    fn hide_openings<'a>(self, actions: impl Iterator<Item = &'a mut AdminAction>) {
+    /// Members vote on all opening positions and on the rules of policies, so only they and auditors see them.
+    fn hide_from_outsiders<'a>(self, actions: impl Iterator<Item = &'a mut AdminAction>) {
         for action in actions.filter(|_| matches!(self, Self::Merchant(_) | Self::Public)) {
             if let AdminAction::ChangeClearing(change) = action
                 && let ClearingChange::EnterOpening(opening) = &mut **change
             {
                 opening.assets.clear();
             }
+            if let AdminAction::ChangeCompliance(change) = action
+                && let ComplianceChange::Publish(version) = &mut **change
+            {
+                version.rules.clear();
+            }
         }
     }
 
-    fn hide_balance(self, HistoryEntry { payment, receipt, .. }: &mut HistoryEntry) {
-        if self.would_learn_balance(payment, receipt) {
+    fn hide_detail(self, HistoryEntry { payment, receipt, .. }: &mut HistoryEntry) {
+        if self.would_learn_too_much(payment, receipt) {
             receipt.detail = Amount::ZERO;
         }
     }
 
-    fn would_learn_balance(self, payment: &Payment, receipt: &Receipt) -> bool {
-        matches!(receipt.detail(), Detail::Available(_)) && !self.covers(payment.debit)
+    /// Whether the detail is the balance, the rule or the fee of an account that this reader may not read.
+    fn would_learn_too_much(self, payment: &Payment, receipt: &Receipt) -> bool {
+        match (receipt.detail(), receipt.code) {
+            (Detail::Rule(_), OutcomeCode::CreditAccountFrozen) => !self.covers(payment.credit),
+            (Detail::Available(_) | Detail::Rule(_) | Detail::Fee(_), _) => {
+                !self.covers(payment.debit)
+            }
+            _ => false,
+        }
     }
 }
 

@@ -27,7 +27,7 @@ mod wires;
 
 use std::ops::RangeInclusive;
 
-use tributary_types::{Amount, AssetId, InstitutionId, OutcomeCode};
+use tributary_types::{Amount, AssetId, InstitutionId};
 
 pub(crate) use self::house::ClearingHouse;
 pub use self::journal::{ClearingEntry, ClearingEvent, HeadroomLevel};
@@ -44,7 +44,7 @@ pub use self::windows::{Window, WindowLine, WindowReport, WindowTransfer};
 
 use crate::execute::block::Block;
 use crate::ledger::{ChainState, Ledger};
-use crate::refusal::Refusal;
+use crate::refusal::ensure;
 
 /// Whose headroom it is: that of an institution, or the supply of the asset.
 type Holder = Option<InstitutionId>;
@@ -74,8 +74,4 @@ const fn of_asset(asset: AssetId) -> RangeInclusive<(AssetId, Holder)> {
 /// The limits keep every amount of clearing far below 2^127.
 const fn signed(amount: Amount) -> i128 {
     amount.get().cast_signed()
-}
-
-fn ensure(holds: bool, otherwise: OutcomeCode) -> Result<(), Refusal> {
-    if holds { Ok(()) } else { Err(otherwise.into()) }
 }

@@ -4,6 +4,7 @@
 //! leave again. A [`queue`] keeps an order, and [`hashed`] wraps one small value. The other modules
 //! serve these four.
 
+pub(crate) mod append_log;
 pub(crate) mod expiring;
 pub(crate) mod hashed;
 pub(crate) mod queue;

@@ -2,14 +2,15 @@
 //!
 //! ```text
 //! time → copy for a move → expiries → deliveries → batches → end of block → sealing
-//!      → new validators, rules → clearing → roots → header
+//!      → new validators, rules → policies → clearing → roots → header
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
 //!
 //! Every payment and operation of a batch passes the guard for ids, [`once`]. Inside it, a payment
 //! is classified and its chain is checked ([`movement`]), then its authority and amount
-//! ([`payment`]), then both accounts ([`party`]). Only then does a kind of chain move the money.
+//! ([`payment`]), then both accounts ([`party`]). Policies come last. Only then does a kind of chain
+//! move the money.
 
 pub(crate) mod block;
 pub(crate) mod movement;
@@ -93,6 +94,9 @@ impl Ledger {
         self.core.expire_former_owners(time);
         let deliveries =
             body.deliveries.iter().map(|delivery| self.deliver(&mut block, delivery)).collect();
+        if let ChainState::Hf(hf) = &self.chain_state {
+            hf.announce_postponed(&mut self.core);
+        }
         let signature_results = self.verify(body, verifier, verify_batches);
         for (batch, signature_results) in body.batches.iter().zip(&signature_results) {
             self.run_batch(&mut block, batch, signature_results, verifier);
@@ -112,6 +116,7 @@ impl Ledger {
         self.core.announce_validators();
         let has_counted = self.core.rules.version.has_clearing;
         self.core.change_rules(&block);
+        self.core.apply_updates(&mut block);
         self.end_clearing(&block, has_counted);
         let is_reconfigured = !block.rules_changes.is_empty()
             || validator_set != self.header.validator_set
@@ -267,6 +272,7 @@ impl Ledger {
                             row_hints,
                             institution,
                             owner_signature,
+                            terms: None,
                             is_signed_jointly: false,
                             position,
                         };
@@ -301,8 +307,8 @@ impl Ledger {
             let mandate = core.mandate(action, block.time);
             core.check_operation(institution, action, mandate.is_some())?;
             match chain_state {
-                ChainState::User(user) => user.operate(core, institution, action, block.time)?,
-                ChainState::Hf(hf) => hf.operate(core, institution, action, block.time)?,
+                ChainState::User(user) => user.operate(core, block, institution, operation)?,
+                ChainState::Hf(hf) => hf.operate(core, block, institution, operation)?,
             }
             if let Some(mandate) = mandate {
                 core.use_mandate(mandate, operation, block);
@@ -327,7 +333,7 @@ impl Ledger {
     #[inline(always)]
     pub(crate) fn pay(
         &mut self,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let core = &mut self.core;
@@ -336,7 +342,9 @@ impl Ledger {
             (Movement::User(movement), ChainState::User(user)) => {
                 user.pay(core, block, movement, context)
             }
-            (Movement::Hf(movement), ChainState::Hf(hf)) => hf.pay(core, movement, context),
+            (Movement::Hf(movement), ChainState::Hf(hf)) => {
+                hf.pay(core, block.time, movement, context)
+            }
             _ => Err(OutcomeCode::WrongChain.into()),
         }
     }

@@ -15,6 +15,7 @@
 //! | [`resharding`] | how chains join and slots move |
 //! | [`governance`] | the charter, and the resolutions that replace the operator |
 //! | [`clearing`] | what institutions owe each other, their cover, and the supply of an asset |
+//! | [`compliance`] | policies, the levels and tags of accounts, the orders of regulators, and quotas |
 //! | [`state`] | the parts of the state, with their roots, pages, restore and validation |
 //! | [`collections`] | the tables and queues of which those parts are built |
 
@@ -26,6 +27,7 @@ mod hf;
 mod user;
 
 pub mod clearing;
+pub mod compliance;
 pub mod engine;
 pub mod epochs;
 pub mod governance;

@@ -120,3 +120,27 @@ pub const FORMER_OWNERS_MAX: usize = 4_096;
 pub const ID_ANSWERS_MAX: usize = 1 << 23;
 /// Most bytes of the earlier validator sets that a chain keeps of all its peers: about 30,000 sets.
 pub const FORMER_SETS_BYTES_MAX: usize = 4 << 20;
+
+/// Most versions of one owner's policies: two a week for ten years. They are in the memory of the HF chain.
+pub const POLICY_VERSIONS_OF_OWNER_MAX: usize = 1 << 10;
+/// The same for all institutions together. The cluster's own can always be published.
+pub const POLICY_VERSIONS_MAX: usize = 1 << 16;
+/// Most releases of one owner's policies: one a day for eleven years. A withdrawal is always possible.
+pub const RELEASES_OF_OWNER_MAX: usize = 1 << 12;
+pub const RELEASES_MAX: usize = 1 << 18;
+/// Most policies of one owner that are in force at once, and most bytes of them.
+pub const RELEASED_OF_OWNER_MAX: usize = 8;
+pub const RELEASED_BYTES_OF_OWNER_MAX: usize = 64 << 10;
+/// The same for all institutions together. So all fit one page, one answer and one outbox.
+pub const RELEASED_MAX: usize = 256;
+pub const RELEASED_BYTES_MAX: usize = 2 << 20;
+/// A payment with fees is not accepted in a block that could otherwise get more late outcomes than this. So the
+/// block fits one message between nodes. Full blocks of fees reach it only while 24,576 refunds wait.
+pub const LATE_OUTCOMES_WITH_FEES_MAX: u64 = WAITING_REFUNDS_OF_CHAIN_MAX + 8_192;
+/// Most orders about one account, about the accounts of one institution on a chain, and of one chain. The orders
+/// that lift others can come on top.
+pub const ORDERS_OF_ACCOUNT_MAX: usize = 1 << 10;
+pub const ORDERS_OF_INSTITUTION_MAX: u64 = 1 << 20;
+pub const ORDERS_MAX: usize = 1 << 23;
+/// Most changes of merchants by orders that wait for room in the outbox of a chain that is down.
+pub const UNANNOUNCED_MAX: usize = 1 << 16;

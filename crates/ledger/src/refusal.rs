@@ -42,6 +42,11 @@ impl From<Refusal> for Receipt {
     }
 }
 
+#[inline]
+pub(crate) fn ensure(holds: bool, otherwise: OutcomeCode) -> Result<(), Refusal> {
+    if holds { Ok(()) } else { Err(otherwise.into()) }
+}
+
 /// Whether the id window keeps an outcome.
 ///
 /// An outcome is final for the id if money moved or waits, or if the state of an account was the

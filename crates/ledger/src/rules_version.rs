@@ -23,6 +23,8 @@ pub const RULES_WITH_SEALED_PAGES: u64 = 8;
 pub const RULES_WITH_CHARTERS: u64 = 8;
 /// The first version that counts what institutions owe each other.
 pub const RULES_WITH_CLEARING: u64 = 8;
+/// The first version with policies, regulators and quotas.
+pub const RULES_WITH_COMPLIANCE: u64 = 8;
 /// The first version under which a chain can run the BFT engine.
 pub const RULES_WITH_BFT: u64 = 8;
 /// The newest version.
@@ -73,6 +75,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_signers: bool,
     /// Payments between institutions are counted, and an asset can have an agent or one issuer.
     pub(crate) has_clearing: bool,
+    /// Policies, levels and tags, the orders of regulators, and quotas.
+    pub(crate) has_compliance: bool,
     /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
     /// References have room of their own, and the limits are higher.
     pub(crate) has_sealed_pages: bool,
@@ -103,6 +107,7 @@ impl RulesVersion {
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
             has_clearing: version >= RULES_WITH_CLEARING,
+            has_compliance: version >= RULES_WITH_COMPLIANCE,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
             allows_patches: version >= 8,
         }

@@ -10,6 +10,7 @@ use tributary_chain::signers::{
     JointSignature, KeyReset, Signers, SignersChange, SignersError, SignersOrder, joint_message,
 };
 use tributary_chain::terms::Terms;
+use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Encode as _, InstitutionId, OutcomeCode, SlotRange, TimeMs, canonical,
 };
@@ -69,9 +70,6 @@ impl Core {
 
     /// Whether the payer's signers have signed. `false` if it has none. The chain will keep the payment's
     /// key until `kept_until`.
-    ///
-    /// The key must last until every id from before `expires` has left the window. A chain that gets
-    /// the slot later refuses such ids too, even if its clock is behind.
     pub(crate) fn check_joint_signature(
         &self,
         context: &PaymentContext<'_>,
@@ -87,9 +85,7 @@ impl Core {
             return Ok(false);
         };
         let (rules, expires) = (&self.rules, joint.expires);
-        let pays_once =
-            kept_until.is_some_and(|it| expires <= it.minus_ms(rules.parameters.id_window_back_ms));
-        if !pays_once || expires <= time.max(context.payment.id.time()) {
+        if !self.can_pay_once(context.payment, expires, kept_until, time) {
             return Err(OutcomeCode::OwnerSignatureInvalid.into());
         }
         let message = joint_message(
@@ -101,6 +97,22 @@ impl Core {
         );
         signers.verify(signers.threshold, message, &joint.signatures)?;
         Ok(true)
+    }
+
+    /// Whether signatures under a payment's key, which end at `expires`, hold now and can pay only once.
+    ///
+    /// The key must last until every id from before `expires` has left the window. A chain that gets
+    /// the slot later refuses such ids too, even if its clock is behind.
+    pub(crate) fn can_pay_once(
+        &self,
+        payment: &Payment,
+        expires: TimeMs,
+        kept_until: Option<TimeMs>,
+        time: TimeMs,
+    ) -> bool {
+        let window_ms = self.rules.parameters.id_window_back_ms;
+        kept_until.is_some_and(|until| expires <= until.minus_ms(window_ms))
+            && expires > time.max(payment.id.time())
     }
 
     /// # Errors

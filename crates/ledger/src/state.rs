@@ -27,6 +27,7 @@ use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
+use crate::compliance::Compliance;
 use crate::engine::EngineState;
 use crate::epochs::EpochState;
 use crate::genesis::{Genesis, GenesisError};
@@ -56,6 +57,7 @@ pub(crate) struct Core {
     pub(crate) governance: Hashed<Governance>,
     pub(crate) acts: ActLog,
     pub(crate) tallies: Tallies,
+    pub(crate) compliance: Compliance,
 }
 
 impl Core {
@@ -95,6 +97,7 @@ impl Core {
             governance: Hashed::new(Governance::default()),
             acts: ActLog::default(),
             tallies: Tallies::default(),
+            compliance: Compliance::default(),
             shape: ShapeState::new(
                 genesis.added_chain(chain).is_some(),
                 rules.first_validators.clone(),

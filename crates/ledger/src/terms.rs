@@ -49,6 +49,7 @@ impl Ledger {
             || terms.has_key_alias() && !version.has_key_aliases
             || terms.document.is_some() && !version.has_documents
             || terms.joint_signature.is_some() && !version.has_signers
+            || terms.are_for_policies() && !version.has_compliance
             || terms.purpose.is_split_capture() && !version.has_split_captures
         {
             return Err(OutcomeCode::Malformed.into());
@@ -75,9 +76,9 @@ impl Ledger {
             if let Some((key, kept)) = terms.key.zip(key) {
                 this.core.check_new_key(key, &kept)?;
             }
-            let mut context = *context;
+            let kept_until = key.map(|key| key.until);
+            let mut context = PaymentContext { terms: Some(&(terms, kept_until)), ..*context };
             if let Some(joint) = &terms.joint_signature {
-                let kept_until = key.map(|key| key.until);
                 context.is_signed_jointly = this.core.check_joint_signature(
                     &context,
                     (terms, joint),

@@ -215,6 +215,12 @@ impl AccountId {
         AccountClass::from_u8(self.class_byte()).unwrap_or(AccountClass::User)
     }
 
+    /// As a comparison of [`AccountId::class`], which a constant function cannot make.
+    #[must_use]
+    pub const fn is_user(self) -> bool {
+        self.class_byte() == AccountClass::User as u8
+    }
+
     /// The top byte. In every id that exists it is a defined class.
     const fn class_byte(self) -> u8 {
         self.0.to_be_bytes()[0]

@@ -226,6 +226,14 @@ domains! {
     RoundProposal = "tributary 2026 round proposal v1",
     /// The run of consensus that a vote or proposal belongs to.
     Instance = "tributary 2026 consensus instance v1",
+    /// The owner and name of a policy.
+    Policy = "tributary 2026 policy v1",
+    /// A payment without its id. The signers that a rule names sign this hash.
+    Approval = "tributary 2026 approval v1",
+    /// A regulator's order. Its signers sign this hash.
+    RegulatorOrder = "tributary 2026 regulator order v1",
+    /// The regulator and id of an order.
+    OrderName = "tributary 2026 order name v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

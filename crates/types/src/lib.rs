@@ -33,7 +33,7 @@ pub use link::Link;
 pub use name::{AccountName, NameError};
 pub use outcome::{NotAcceptedCause, OutcomeClass, OutcomeCode};
 pub use payment::{PaymentId, PaymentKind, PaymentRecord, Reference};
-pub use reason::Detail;
+pub use reason::{Detail, RuleId};
 pub use receipt::{Position, Receipt};
 pub use slot_range::SlotRange;
 pub use verify::{SignatureCheck, verify_all};

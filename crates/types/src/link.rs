@@ -23,6 +23,10 @@ pub enum Link {
     /// It is a leg of this split. The split has the id of its first leg. The further legs of a
     /// capture name that capture.
     LegOf(PaymentId),
+    /// It is a fee that a policy has taken for this payment or hold.
+    FeeOf(PaymentId),
+    /// It is money that the regulator's order in this operation has seized.
+    SeizedBy(PaymentId),
 }
 
 impl Link {
@@ -33,6 +37,8 @@ impl Link {
             Self::RefundOf(id) => (1, id),
             Self::CaptureOf(id) => (2, id),
             Self::LegOf(id) => (3, id),
+            Self::FeeOf(id) => (4, id),
+            Self::SeizedBy(id) => (5, id),
         };
         Amount::new(id.get() & !KIND_BITS | kind << KIND_SHIFT)
     }
@@ -51,7 +57,19 @@ impl Receipt {
             1 => Some(Link::RefundOf(id)),
             2 => Some(Link::CaptureOf(id)),
             3 => Some(Link::LegOf(id)),
+            4 => Some(Link::FeeOf(id)),
+            5 => Some(Link::SeizedBy(id)),
             _ => None,
         }
+    }
+
+    /// Whether the chain has made the payment with this id while it executed another item: a further leg of a
+    /// split, a fee or a seizure. Its outcome is listed as late, but it was never pending.
+    #[must_use]
+    pub fn is_added_leg(&self, id: PaymentId) -> bool {
+        matches!(
+            self.link(),
+            Some(Link::LegOf(item) | Link::FeeOf(item) | Link::SeizedBy(item)) if item != id
+        )
     }
 }

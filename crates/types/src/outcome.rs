@@ -244,6 +244,18 @@ outcome_codes! {
     /// The chain asks the others for more, so the same id may succeed a moment later.
     NoHeadroom = 130, "no_headroom", NotAccepted(NoRoom), rules 8,
         "it exceeds the paying institution's headroom, or the asset's supply";
+
+    /// A rule of a policy refuses the payer this payment. The payer's institution learns which one. A rule about
+    /// the payee gives `credit_account_frozen` instead.
+    PolicyRefused = 140, "policy_refused", Refused, rules 8,
+        "a limit or rule of the payer's account does not allow it";
+    /// A rule of a policy demands an approval, and too few of its signers have given a valid one.
+    ApprovalMissing = 141, "approval_missing", NotAccepted(Invalid), rules 8,
+        "it needs an approval by the signers that a rule names";
+    /// The fees are above the maximum in the payment's terms. Without a maximum, an account with an owner's key
+    /// or signers pays no fee. The detail is the sum of the fees.
+    FeeAboveMaximum = 142, "fee_above_maximum", NotAccepted(Invalid), rules 8,
+        "its fee is above the maximum that the payer has agreed to";
 }
 
 impl OutcomeCode {

@@ -1,5 +1,7 @@
 //! The detail of a receipt, with the type that its code gives it.
 
+use serde::{Deserialize, Serialize};
+
 use crate::amount::Amount;
 use crate::id::{ChainId, TimeMs};
 use crate::link::Link;
@@ -35,6 +37,39 @@ pub enum Detail {
     /// For `no_headroom`: the payment was not tried, because it must not overtake an earlier one of its batch
     /// that has this code.
     BehindAnother,
+    /// For `policy_refused` and `approval_missing`: the payer's rule. For `credit_account_frozen`: the payee's.
+    Rule(RuleId),
+    /// For `fee_above_maximum`: the sum of the fees.
+    Fee(Amount),
+}
+
+/// One rule of one version of a policy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct RuleId {
+    /// A hash of the policy's owner and name.
+    pub policy: u64,
+    pub version: u32,
+    /// Its place in the version, from 0.
+    pub rule: u8,
+}
+
+impl RuleId {
+    const MARK: u8 = 1;
+
+    /// The value for the field `detail` of a receipt.
+    #[must_use]
+    pub const fn to_detail(self) -> Amount {
+        let high = (Self::MARK as u128) << 104 | (self.policy as u128) << 40;
+        Amount::new(high | (self.version as u128) << 8 | self.rule as u128)
+    }
+
+    const fn of(detail: Amount) -> Option<Self> {
+        let [0, 0, Self::MARK, policy @ .., a, b, c, d, rule] = detail.get().to_be_bytes() else {
+            return None;
+        };
+        let (policy, version) = (u64::from_be_bytes(policy), u32::from_be_bytes([a, b, c, d]));
+        Some(Self { policy, version, rule })
+    }
 }
 
 impl Receipt {
@@ -72,6 +107,13 @@ impl Receipt {
             (OutcomeCode::RefundedTotalDiffers, _) => Detail::Refunded(self.detail),
             (OutcomeCode::NoHeadroom, Ok(1)) => Detail::BehindAnother,
             (OutcomeCode::PeriodTooLong, Ok(limit)) => Detail::LongestMs(limit),
+            (
+                OutcomeCode::PolicyRefused
+                | OutcomeCode::ApprovalMissing
+                | OutcomeCode::CreditAccountFrozen,
+                _,
+            ) => RuleId::of(self.detail).map_or(Detail::None, Detail::Rule),
+            (OutcomeCode::FeeAboveMaximum, _) => Detail::Fee(self.detail),
             _ => self.link().map_or(Detail::None, Detail::Link),
         }
     }
@@ -93,5 +135,16 @@ mod tests {
         let replay = Receipt::repeating(OutcomeCode::InsufficientFunds, first);
         assert_eq!(replay.detail(), Detail::First(first));
         assert_eq!(first.to_string(), "78/0");
+    }
+
+    #[test]
+    fn a_refusal_names_its_rule() {
+        for (policy, version, rule) in [(0, 0, 0), (u64::MAX, 3, 63), (5, u32::MAX, 1)] {
+            let id = RuleId { policy, version, rule };
+            let receipt = Receipt::refused(OutcomeCode::PolicyRefused, id.to_detail());
+            assert_eq!(receipt.detail(), Detail::Rule(id));
+        }
+        let frozen = Receipt::refused(OutcomeCode::CreditAccountFrozen, Amount::ZERO);
+        assert_eq!(frozen.detail(), Detail::None);
     }
 }

@@ -9,6 +9,7 @@ use tributary_chain::merkle::RangePath;
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_chain::record::{Record, RecordSubject};
 use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery};
+use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::governance::{Act, GovernanceView, Inventory};
 use tributary_ledger::proof::{
     BlockProof, ClearingProof, DocumentProof, OutcomeProof, RecordProof, RoutesProof, ShapeProof,
@@ -197,6 +198,8 @@ pub enum Query {
         first: Position,
         count: u32,
     },
+    /// Policies, profiles and orders, as far as the caller may read them.
+    Compliance(ComplianceQuery),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -279,6 +282,7 @@ pub enum AnswerValue {
     Committee(Box<Committee>),
     Engine(Box<EngineStatus>),
     ReceiptPath(RangePath),
+    Compliance(Box<ComplianceAnswer>),
 }
 
 /// One page of events.

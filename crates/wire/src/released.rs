@@ -9,13 +9,15 @@
 //!
 //! Both forms mean the same for a payment: this attempt was not executed.
 //!
-//! Those programs are also refused the proof of an operation that they could not decode. And they get
-//! `limit_reached` for `no_headroom`. No chain remembers that refusal, so no read and no proof has it:
-//! only the replies to submissions do. They get `OutcomeUnknown` for `NotFinal`.
+//! Those programs are also refused the proof of an operation or a code that they could not decode. Elsewhere they get
+//! an older code of the same class in place of a newer one, and `OutcomeUnknown` for `NotFinal`.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tributary_chain::Operation;
+use tributary_ledger::KeptKey;
 use tributary_ledger::proof::OutcomeSubject;
+use tributary_types::codec::decode_exact;
 use tributary_types::{Amount, BlockHeight, ChainId, Decode as _, OutcomeCode, Receipt};
 
 use crate::node::{NodeError, NodeReply};
@@ -34,6 +36,14 @@ const ROUTER_SUBMITTED_TAG: u8 = 2;
 const RELEASED_RULES: u64 = 7;
 const NEWER_PROOF: &str = "the proof of this operation needs programs that know rules version 8";
 
+/// Each newer code, ascending, with the one that released programs get.
+const OLDER_CODES: [(OutcomeCode, OutcomeCode); 4] = [
+    (OutcomeCode::NoHeadroom, OutcomeCode::LimitReached),
+    (OutcomeCode::PolicyRefused, OutcomeCode::DebitAccountFrozen),
+    (OutcomeCode::ApprovalMissing, OutcomeCode::OwnerSignatureMissing),
+    (OutcomeCode::FeeAboveMaximum, OutcomeCode::OwnerSignatureMissing),
+];
+
 /// The tag and the fields of `Submitted` before its receipts.
 type SubmittedHead = (u8, ChainId, BlockHeight, u32);
 
@@ -47,6 +57,7 @@ pub fn node_reply(mut reply: Vec<u8>) -> Vec<u8> {
         NodeReply::Answer(answer) if has_newer_proof(&answer) => {
             Some(NodeReply::Error(NodeError::Refused(NEWER_PROOF.to_owned())))
         }
+        NodeReply::Answer(answer) => with_older_codes(answer).map(NodeReply::Answer),
         NodeReply::Error(NodeError::RefusedFor(cause)) => {
             Some(NodeReply::Error(NodeError::Refused(cause.to_string())))
         }
@@ -69,6 +80,7 @@ pub fn router_reply(mut reply: Vec<u8>) -> Vec<u8> {
         RouterReply::Answer(answer) if has_newer_proof(&answer) => {
             Some(RouterReply::Error(RouterError::Refused(NEWER_PROOF.to_owned())))
         }
+        RouterReply::Answer(answer) => with_older_codes(answer).map(RouterReply::Answer),
         RouterReply::Error(error) => Some(RouterReply::Error(as_text(error))),
         _ => None,
     })
@@ -107,14 +119,44 @@ pub fn router_error(error: RouterError) -> RouterError {
 fn replace_codes<Head: DeserializeOwned>(reply: &mut [u8], item_bytes: usize) {
     let Ok(((_, list), rest)) = postcard::take_from_bytes::<(Head, &[u8])>(reply) else { return };
     let (end, length) = (reply.len() - rest.len(), list.len());
-    let older = Receipt::refused(OutcomeCode::LimitReached, Amount::ZERO).to_array();
     // From the end, because the list begins with its count.
     for item in reply[end - length..end].rchunks_exact_mut(item_bytes) {
-        let receipt = &mut item[item_bytes - Receipt::BYTES..];
-        if receipt.starts_with(&(OutcomeCode::NoHeadroom as u16).to_le_bytes()) {
-            receipt.copy_from_slice(&older);
+        let bytes = &mut item[item_bytes - Receipt::BYTES..];
+        if u16::from_le_bytes([bytes[0], bytes[1]]) >= OLDER_CODES[0].0 as u16
+            && let Ok(mut receipt) = decode_exact::<Receipt>(bytes)
+            && make_older(&mut receipt)
+        {
+            bytes.copy_from_slice(&receipt.to_array());
         }
     }
+}
+
+/// `None` if it has no newer code. Only a code that a chain remembers can be in an answer.
+fn with_older_codes(mut answer: Box<Answer>) -> Option<Box<Answer>> {
+    let of_key = |key: &mut KeptKey| older_code(key.code).map(|older| key.code = older).is_some();
+    let changed = match &mut answer.value {
+        AnswerValue::Payment(Some(found)) => usize::from(make_older(&mut found.receipt)),
+        AnswerValue::Events(events) => {
+            events.entries.iter_mut().map(|it| usize::from(make_older(&mut it.receipt))).sum()
+        }
+        AnswerValue::Key(key) => key.iter_mut().map(of_key).map(usize::from).sum(),
+        AnswerValue::Keys(keys) => keys.iter_mut().flatten().map(of_key).map(usize::from).sum(),
+        _ => 0,
+    };
+    (changed > 0).then_some(answer)
+}
+
+/// Returns whether it has changed the receipt.
+fn make_older(receipt: &mut Receipt) -> bool {
+    let Some(code) = older_code(receipt.code) else { return false };
+    // The detail of a replay is the position of the first outcome.
+    let detail = if receipt.replay { receipt.detail } else { Amount::ZERO };
+    *receipt = Receipt { code, detail, ..*receipt };
+    true
+}
+
+fn older_code(code: OutcomeCode) -> Option<OutcomeCode> {
+    OLDER_CODES.iter().find(|(newer, _)| *newer == code).map(|(_, older)| *older)
 }
 
 /// Rewords the errors of single items. Their number follows the outcomes, and is usually zero.
@@ -136,8 +178,9 @@ fn reword<T: Serialize + DeserializeOwned>(reply: Vec<u8>, change: fn(T) -> Opti
 
 fn has_newer_proof(answer: &Answer) -> bool {
     let AnswerValue::OutcomeProof(Some(proof)) = &answer.value else { return false };
-    let OutcomeSubject::Operation(operation) = &proof.subject else { return false };
-    operation.action.info().first_rules > RELEASED_RULES
+    let is_newer = |it: &Operation| it.action.info().first_rules > RELEASED_RULES;
+    proof.receipt.code.first_rules() > RELEASED_RULES
+        || matches!(&proof.subject, OutcomeSubject::Operation(operation) if is_newer(operation))
 }
 
 fn cause(text: &str) -> Option<RefusalCause> {

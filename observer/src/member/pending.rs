@@ -11,8 +11,8 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    BlockHeight, ChainId, HistoryEntry, InstitutionId, Link, OutcomeCode, Payment, PaymentId,
-    Position, ShortId, TimeMs,
+    BlockHeight, ChainId, HistoryEntry, InstitutionId, OutcomeCode, Payment, PaymentId, Position,
+    ShortId, TimeMs,
 };
 use tributary_warehouse::{Day, Event, Stage, Warehouse, WarehouseError, Writer};
 
@@ -68,10 +68,8 @@ impl Pending {
         let stage = match before.map(|it| it.receipt.code).filter(|_| !receipt.code.is_pending()) {
             Some(OutcomeCode::InTransit) if receipt.code.is_committed() => Stage::Credited,
             Some(_) => Stage::Decided,
-            None => match receipt.link() {
-                Some(Link::LegOf(first)) if first != payment.id => Stage::Leg,
-                _ => Stage::Submitted,
-            },
+            None if receipt.is_added_leg(payment.id) => Stage::Leg,
+            None => Stage::Submitted,
         };
         let event = Event { position, time, payment, receipt, stage };
         self.note(chain, event);

@@ -10,13 +10,17 @@ const KEY: u8 = 1;
 const KEY_AND_ALIAS: u8 = 2;
 /// A bit beside the form of the key: a fingerprint follows the purpose.
 const WITH_DOCUMENT: u8 = 4;
-/// A joint signature comes last.
+/// These follow in the order of their bits.
 const WITH_JOINT_SIGNATURE: u8 = 8;
+const WITH_FEE_MAX: u8 = 16;
+const WITH_APPROVAL: u8 = 32;
 
 impl Encode for Terms {
     fn encode(&self, out: &mut Vec<u8>) {
         let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 }
-            | if self.joint_signature.is_some() { WITH_JOINT_SIGNATURE } else { 0 };
+            | if self.joint_signature.is_some() { WITH_JOINT_SIGNATURE } else { 0 }
+            | if self.fee_max.is_some() { WITH_FEE_MAX } else { 0 }
+            | if self.approval.is_some() { WITH_APPROVAL } else { 0 };
         match self.key {
             None => out.push(NO_KEY | flags),
             Some(key @ CallerKey { alias: None, .. }) => (KEY | flags, key).encode(out),
@@ -27,6 +31,8 @@ impl Encode for Terms {
         self.purpose.encode(out);
         self.document.inspect(|document| document.encode(out));
         self.joint_signature.as_ref().inspect(|joint| joint.encode(out));
+        self.fee_max.inspect(|most| most.encode(out));
+        self.approval.as_ref().inspect(|approval| approval.encode(out));
     }
 }
 
@@ -35,20 +41,23 @@ impl Decode for Terms {
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let form = u8::decode(reader)?;
-        let key = match form & !(WITH_DOCUMENT | WITH_JOINT_SIGNATURE) {
-            NO_KEY => None,
-            KEY => Some(CallerKey::decode(reader)?),
-            KEY_AND_ALIAS => {
-                let key = CallerKey::decode(reader)?;
-                Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
-            }
-            _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
-        };
+        let key =
+            match form & !(WITH_DOCUMENT | WITH_JOINT_SIGNATURE | WITH_FEE_MAX | WITH_APPROVAL) {
+                NO_KEY => None,
+                KEY => Some(CallerKey::decode(reader)?),
+                KEY_AND_ALIAS => {
+                    let key = CallerKey::decode(reader)?;
+                    Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
+                }
+                _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
+            };
         let purpose = Purpose::decode(reader)?;
         let document = (form & WITH_DOCUMENT != 0).then(|| Decode::decode(reader)).transpose()?;
         let joint_signature =
             (form & WITH_JOINT_SIGNATURE != 0).then(|| Decode::decode(reader)).transpose()?;
-        Ok(Self { key, purpose, document, joint_signature })
+        let fee_max = (form & WITH_FEE_MAX != 0).then(|| Decode::decode(reader)).transpose()?;
+        let approval = (form & WITH_APPROVAL != 0).then(|| Decode::decode(reader)).transpose()?;
+        Ok(Self { key, purpose, document, joint_signature, fee_max, approval })
     }
 }
 

@@ -104,6 +104,7 @@ pub fn action() -> impl Strategy<Value = Action> {
         set_float.prop_map(Action::SetFloat),
         registry_change().prop_map(Action::Register),
         record_action(),
+        prop::sample::select(crate::sample::compliance_actions()),
     ]
 }
 
@@ -148,12 +149,16 @@ fn terms() -> BoxedStrategy<Terms> {
         (any::<u64>(), prop::collection::vec(signed, 0..3)).prop_map(|(expires, signatures)| {
             Box::new(JointSignature { expires: TimeMs::new(expires), signatures })
         });
-    (prop::option::of(key), purpose, prop::option::of(document()), prop::option::of(joint))
-        .prop_map(|(key, purpose, document, joint_signature)| Terms {
+    let joint = prop::option::of(joint.boxed());
+    let for_policies = (prop::option::of(amount()), joint.clone());
+    (prop::option::of(key), purpose, prop::option::of(document()), joint, for_policies)
+        .prop_map(|(key, purpose, document, joint_signature, (fee_max, approval))| Terms {
             key,
             purpose,
             document,
             joint_signature,
+            fee_max,
+            approval,
         })
         .boxed()
 }

@@ -8,13 +8,16 @@ use std::collections::BTreeMap;
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::message_hash;
+use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::consensus::{RoundProposal, RoundVote, Signable, Signed, VoteKind, VoteScope};
 use tributary_chain::engine::{EngineKind, ProposerTerm};
 use tributary_chain::evidence::{DoubleSignature, Pair, SignedPair};
 use tributary_chain::operation::RegistryChange;
+use tributary_chain::regulator::Measure;
 use tributary_chain::signers::{JointSignature, KeySignature, joint_message};
 use tributary_chain::succession::{Succession, ValidatorOrder, ValidatorStep};
 use tributary_chain::terms::Terms;
+use tributary_chain::terms::approval_message;
 use tributary_chain::{
     Action, Body, Certificate, ClockReport, Delivery, Header, Inbox, MerklePath, Message,
 };
@@ -158,6 +161,19 @@ fn action_name(action: &Action) -> &'static str {
         Action::ChangeSigners(_) => "action change signers",
         Action::ChangeShape(_) => "action change shape",
         Action::PlaceAccount(_) => "action place account",
+        Action::ChangeProfile(_) => "action change profile",
+        Action::ChangeCompliance(change) => match **change {
+            ComplianceChange::Publish(_) => "action publish policy",
+            ComplianceChange::Release(_) => "action release policy",
+            ComplianceChange::Appoint(_) => "action appoint regulator",
+            ComplianceChange::SetQuota(_) => "action set quota",
+        },
+        Action::Enforce(signed) => match signed.order.measure {
+            Measure::Block => "order to block",
+            Measure::BlockAmount(_) => "order to block an amount",
+            Measure::Seize { .. } => "order to seize",
+            Measure::Lift(_) => "order to lift",
+        },
     }
 }
 
@@ -182,6 +198,14 @@ fn message_name(message: &Message) -> &'static str {
         Message::ValidatorSet(_) => "message validator set",
         Message::Shape(_) => "message shape",
     }
+}
+
+fn approved_terms() -> Terms {
+    let terms = Terms { fee_max: Some(tributary_types::Amount::new(25)), ..Terms::default() };
+    let (batch, expires) = (sample::batch(), TimeMs::new(1_000));
+    let hash = approval_message(&cluster(), batch.institution, &batch.payments[0], &terms, expires);
+    let signatures = vec![KeySignature::new(&signing_key(1), &hash)];
+    Terms { approval: Some(Box::new(JointSignature { expires, signatures })), ..terms }
 }
 
 fn values() -> BTreeMap<&'static str, Vec<u8>> {
@@ -228,7 +252,8 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("statement hash", sample::statement().hash().to_bytes()),
     ]);
     values.extend(values_of_bft());
-    let actions = sample::actions();
+    values.insert("terms with a maximum fee and an approval", approved_terms().to_bytes());
+    let actions = [sample::actions(), sample::compliance_actions()].concat();
     let changes = sample::registry_changes();
     let messages = sample::messages();
     values.extend(actions.iter().map(|action| (action_name(action), action.to_bytes())));

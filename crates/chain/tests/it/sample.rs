@@ -5,13 +5,19 @@ use tributary_chain::charter::{Adoption, CharterChange, Member, MemberKeys, Requ
 use tributary_chain::clearing::{
     AgentOrder, AgentStep, Backing, ClearingChange, Wire, WirePurpose,
 };
+use tributary_chain::compliance::{ComplianceChange, InstitutionQuota, QuotaChange};
 use tributary_chain::message::{Fund, FundRequest, MerchantNotice, Transfer, TransferOutcome};
 use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::placement::PlaceAccount;
+use tributary_chain::policy::profile::ProfileChange;
+use tributary_chain::policy::release::{Canary, Release, Scope};
+use tributary_chain::policy::rule::{Conditions, Consequence, FeeRate, Rule, Tested};
+use tributary_chain::policy::{PolicyId, PolicyVersion};
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
+use tributary_chain::regulator::{Measure, Order, OrderName, Regulator, SignedOrder};
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::{ShapeBytes, ShapeChange};
@@ -130,6 +136,79 @@ pub fn actions() -> Vec<Action> {
 }
 
 pub const DOCUMENT: DocumentFingerprint = DocumentFingerprint::from_bytes([0xd0; 32]);
+
+pub fn compliance_actions() -> Vec<Action> {
+    let (name, amount) = (|text: &str| text.parse().unwrap(), |it| Some(Amount::new(it)));
+    let (bank, signers) = (InstitutionId::new(7), Signers::single(signing_key(1).public()));
+    let policy = PolicyId { owner: Some(bank), name: name("limits") };
+    let when = Conditions {
+        kinds: [tributary_types::PaymentKind::Transfer].into_iter().collect(),
+        asset: Some(ASSET),
+        level_min: 1,
+        level_max: Some(2),
+        amount_above: amount(3),
+        amount_at_most: amount(4),
+        today_above: amount(5),
+        month_above: amount(6),
+        balance_above: amount(7),
+        balance_below: amount(9),
+        tags: vec![name("minor")],
+        without_tags: vec![name("staff")],
+        payer_institutions: vec![bank],
+        payee_institutions: vec![InstitutionId::new(8)],
+        between_institutions: Some(true),
+    };
+    let fee = FeeRate { merchant: merchant(), fixed: Amount::new(1), rate: 2, most: amount(3) };
+    let rules = [
+        ("a", Tested::Payee, when, Consequence::Refuse),
+        ("b", Tested::Merchant, Conditions::default(), Consequence::Approval(signers.clone())),
+        ("c", Tested::Payer, Conditions::default(), Consequence::Fee(fee)),
+    ];
+    let rules = rules.map(|(name, tests, when, then)| Rule {
+        name: name.parse().unwrap(),
+        tests,
+        when,
+        then,
+    });
+    let slots = tributary_types::Slot::new(1).zip(tributary_types::Slot::new(2));
+    let scope = Scope { asset: Some(ASSET), institution: Some(bank), slots };
+    let canary = Some(Canary { version: 2, share: 500 });
+    let quota = Some(InstitutionQuota { per_second: 100, burst: 200 });
+    let changes = [
+        ComplianceChange::Publish(PolicyVersion { policy, version: 2, rules: rules.into() }),
+        ComplianceChange::Release(Release { policy, scope, version: Some(1), canary }),
+        ComplianceChange::Appoint(Regulator {
+            name: name("court"),
+            signers,
+            institutions: vec![bank],
+        }),
+        ComplianceChange::SetQuota(QuotaChange { institution: Some(bank), quota }),
+    ];
+    let (add_tags, remove_tags) = (vec![name("minor")], vec![name("staff")]);
+    let profile = ProfileChange {
+        account: user(),
+        level: Some(2),
+        add_tags,
+        remove_tags,
+        evidence: Some(DOCUMENT),
+    };
+    let changes = changes.map(|change| Action::ChangeCompliance(Box::new(change)));
+    [&changes[..], &[Action::ChangeProfile(Box::new(profile))], &orders()].concat()
+}
+
+fn orders() -> [Action; 4] {
+    let name = OrderName { regulator: "court".parse().unwrap(), id: "27-113".parse().unwrap() };
+    let (amount, expires) = (Amount::new(5), tributary_types::TimeMs::new(1_000));
+    let seizure = Measure::Seize { amount, to: merchant() };
+    [Measure::Block, Measure::BlockAmount(amount), seizure, Measure::Lift(name)].map(|measure| {
+        let order = Order { name, account: user(), measure, document: DOCUMENT, expires };
+        let signature = tributary_chain::signers::KeySignature::new(
+            &signing_key(1),
+            &order.signing_hash(&cluster()),
+        );
+        Action::Enforce(Box::new(SignedOrder { order, signatures: vec![signature] }))
+    })
+}
 
 fn new_token() -> Action {
     let asset = AssetEntry { id: AssetId::new(3), code: "X-TEA".parse().unwrap(), scale: 0 };

@@ -109,7 +109,9 @@ pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)
         | Target::Chain(_)
         | Target::Proposals(_)
         | Target::Record
-        | Target::Scheme => None,
+        | Target::Scheme
+        | Target::OwnPolicy(_)
+        | Target::SupervisedMerchant => None,
     }
 }
 

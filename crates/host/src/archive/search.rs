@@ -20,7 +20,7 @@ use memchr::memmem::Finder;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
 use tributary_replica::store::StoredBlock;
-use tributary_types::{BlockHeight, Link, OutcomeCode, PaymentId, PaymentRecord, Position, TimeMs};
+use tributary_types::{BlockHeight, OutcomeCode, PaymentId, PaymentRecord, Position, TimeMs};
 
 use crate::archive::block::Block;
 use crate::archive::blocks::BlockReader;
@@ -189,9 +189,7 @@ impl<'a> Search<'a> {
                 Subject::Payment(record) => Some(*record),
                 Subject::Operation(_) => None,
             };
-            // The legs of a split were submitted here, although they are listed as late.
-            let is_leg = matches!(receipt.link(), Some(Link::LegOf(_)));
-            let is_late = block.is_late(position.index()) && !is_leg;
+            let is_late = block.is_late(position.index()) && !receipt.is_added_leg(self.id);
             Some(Hit { position, code: receipt.code, payment, is_late })
         });
         hits.filter(|hit| is_remembered(hit.code)).collect()
@@ -355,8 +353,10 @@ mod tests {
     fn a_transfer_from_another_chain_does_not_hide_the_leg_of_a_split() {
         use crate::archive::block::samples;
         let id = PaymentId::of_bits(TimeMs::new(1_000), 1);
-        let leg =
-            tributary_types::Receipt::refused(OutcomeCode::Committed, Link::LegOf(id).to_detail());
+        let leg = tributary_types::Receipt::refused(
+            OutcomeCode::Committed,
+            tributary_types::Link::LegOf(id).to_detail(),
+        );
         let reader = samples::replica_with(&[
             samples::stored_block(1, 1_000, vec![], vec![samples::committed(id)]),
             samples::stored_block_of(2, 1_100, vec![], vec![(samples::payment(id), leg)]),

@@ -69,6 +69,10 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
             ledger,
             ledger.prove_clearing((*reader).into(), *asset, *window),
         )),
+        StateRead::Compliance { reader, query } => {
+            let answer = ledger.read_compliance((*reader).into(), query);
+            Found::State(Box::new(AnswerValue::Compliance(Box::new(answer))))
+        }
         StateRead::Payment(id) => Found::Payment(ledger.payment(id).map(|known| known.position)),
         StateRead::LastEntry(account) => Found::LastEntry(ledger.last_position(account)),
         StateRead::Proof(account) => Found::Proof(ProofCapture::of(ledger, account).map(Box::new)),
@@ -108,6 +112,7 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         // Each chain that had the account keeps its part of the history.
         StateRead::LastEntry(account) => return has_this_id(*account),
         StateRead::Payment(_) => Chains::All,
+        StateRead::Compliance { query, .. } => query.home().map_or(Chains::Asked, Chains::HomeOf),
         StateRead::Merchants { .. }
         | StateRead::Clearing { .. }
         | StateRead::ClearingProof { .. }
@@ -210,6 +215,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveShape
         | Query::Records { .. }
         | Query::Clearing(_)
+        | Query::Compliance(_)
         | Query::ProveClearing { .. }
         | Query::ProveRecord(_)
         | Query::ProveDocument(_)

@@ -15,6 +15,7 @@ use tributary_chain::record::RecordSubject;
 use tributary_chain::{Batch, Delivery};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::clearing::ClearingQuery;
+use tributary_ledger::compliance::ComplianceQuery;
 use tributary_ledger::proof::{
     ClearingProofParts, RecordProofParts, RoutesProofParts, ShapeProofParts, StateProofParts,
 };
@@ -179,6 +180,8 @@ pub enum StateRead {
     Clearing { reader: Reader, query: ClearingQuery },
     /// The same with its proof.
     ClearingProof { reader: Reader, asset: AssetId, window: Option<u64> },
+    /// What this reader may read of policies, profiles and orders.
+    Compliance { reader: Reader, query: ComplianceQuery },
 }
 
 /// The state that a read was answered from.

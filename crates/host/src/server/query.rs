@@ -131,6 +131,9 @@ impl Queries {
             }
             Query::ProveRecord(subject) => prove::record(self, chain, reader, subject).await?,
             Query::Clearing(query) => state(chain, StateRead::Clearing { reader, query }).await?,
+            Query::Compliance(query) => {
+                state(chain, StateRead::Compliance { reader, query }).await?
+            }
             Query::ProveClearing { asset, window } => {
                 prove::clearing(self, chain, StateRead::ClearingProof { reader, asset, window })
                     .await?

@@ -97,6 +97,13 @@ impl Core {
 
     /// For the legs of a split: all or none.
     pub(crate) fn clear_legs(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
+        self.check_headroom(legs)?;
+        legs.iter().for_each(|leg| self.count(leg));
+        Ok(())
+    }
+
+    /// For payments of one payer and asset together. It takes no headroom.
+    pub(crate) fn check_headroom(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
         let flows = legs.iter().filter_map(Flow::of);
         let Some(all) = flows.reduce(|sum, leg| Flow { amount: sum.amount + leg.amount, ..sum })
         else {
@@ -105,9 +112,7 @@ impl Core {
         if !self.rules.version.has_clearing {
             return self.check_uncounted(all);
         }
-        self.check_share(&legs[0], Some(all.payer), all.amount)?;
-        legs.iter().for_each(|leg| self.count(leg));
-        Ok(())
+        self.check_share(&legs[0], Some(all.payer), all.amount)
     }
 
     /// For a hold, a refund that must wait, and a transfer to another chain.

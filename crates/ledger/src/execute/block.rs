@@ -6,6 +6,7 @@ use tributary_chain::ClockReport;
 use tributary_chain::set_rules::SetRules;
 use tributary_types::{AccountId, BlockHeight, PaymentRecord, Position, Receipt, TimeMs};
 
+use crate::compliance::Update;
 use crate::outcome::BlockOutcomes;
 use crate::resharding::NewQuestions;
 
@@ -19,6 +20,8 @@ pub(crate) struct Block {
     outcomes: BlockOutcomes,
     /// Committed in this block. They take effect at its end.
     pub(crate) rules_changes: Vec<SetRules>,
+    /// Delivered in this block. They take effect after the changes of the rules.
+    pub(crate) compliance_updates: Vec<Update>,
     /// Sent at its end.
     pub(crate) questions: NewQuestions,
     /// The accounts with an item in the current batch that must wait for a move.
@@ -29,8 +32,17 @@ impl Block {
     pub(crate) fn new(height: BlockHeight, time: TimeMs, body_outcomes: usize) -> Self {
         let outcomes =
             BlockOutcomes { receipts: Vec::with_capacity(body_outcomes), late: Vec::new() };
-        let (rules_changes, questions, waiting) = Default::default();
-        Self { height, time, body_outcomes, outcomes, rules_changes, questions, waiting }
+        let (rules_changes, compliance_updates, questions, waiting) = Default::default();
+        Self {
+            height,
+            time,
+            body_outcomes,
+            outcomes,
+            rules_changes,
+            compliance_updates,
+            questions,
+            waiting,
+        }
     }
 
     /// The position that the outcome of the current item will have.
@@ -41,6 +53,10 @@ impl Block {
     /// The position that the next late outcome will have.
     pub(crate) fn late_position(&self) -> Position {
         self.position_at(self.body_outcomes + self.outcomes.late.len())
+    }
+
+    pub(crate) const fn late_count(&self) -> usize {
+        self.outcomes.late.len()
     }
 
     /// Records the outcome of the current item.

@@ -8,7 +8,7 @@ use crate::collections::sums::Booked;
 use crate::collections::table::Table;
 use crate::execute::movement::{check_hf_slot, check_user_slot};
 use crate::genesis::ChainKind;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::rules::Rules;
 
@@ -27,9 +27,12 @@ impl Core {
     ) -> Result<(), Refusal> {
         let (rules, target) = (&self.rules, action.info().target);
         let is_right_kind = match target {
-            Target::Merchant(_) | Target::Cluster | Target::Record | Target::Scheme => {
-                rules.kind == ChainKind::Hf
-            }
+            Target::Merchant(_)
+            | Target::Cluster
+            | Target::Record
+            | Target::Scheme
+            | Target::OwnPolicy(_)
+            | Target::SupervisedMerchant => rules.kind == ChainKind::Hf,
             Target::User(_) | Target::OwnAccount(_) => rules.kind == ChainKind::User,
 
             Target::Chain(_) | Target::Proposals(_) => true,
@@ -58,7 +61,13 @@ impl Core {
             Target::Record | Target::Scheme if self.is_suspended(institution) => {
                 Err(OutcomeCode::Unauthorized.into())
             }
-            Target::Proposals(_) | Target::Record | Target::Scheme => Ok(()),
+            Target::OwnPolicy(owner) => ensure(
+                owner == institution && self.may_have_own_policies(owner),
+                OutcomeCode::Unauthorized,
+            ),
+            Target::Proposals(_) | Target::Record | Target::Scheme | Target::SupervisedMerchant => {
+                Ok(())
+            }
             Target::Chain(_) | Target::Cluster => {
                 let needs_resolution = self.governance.get().charter.is_some()
                     || matches!(action, Action::ChangeCharter(_));

@@ -2,7 +2,8 @@
 //!
 //! Every way to move or reserve money passes `Core::check_parties`: payments, holds, captures, each
 //! leg of a split, a refund when it arrives and again when it has waited, and a transfer on both
-//! its chains. A rule about who may pay whom therefore belongs here and nowhere else.
+//! its chains. A rule about who may pay whom therefore belongs here and nowhere else. Policies read
+//! amounts and balances too, and have [a check of their own](crate::compliance).
 
 use tributary_chain::AccountStatus;
 use tributary_chain::charter::Charter;
@@ -85,6 +86,9 @@ impl Core {
         credit: Option<Party>,
     ) -> Result<(), Refusal> {
         check_accounts(payment, debit, credit)?;
+        if !self.compliance.restrictions.are_none() {
+            self.compliance.restrictions.check(payment)?;
+        }
         Ok(check_payee_is_active(payment, self.governance.get().charter.as_ref())?)
     }
 

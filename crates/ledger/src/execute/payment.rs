@@ -7,6 +7,7 @@ use tributary_chain::terms::{Terms, owner_message};
 use tributary_types::payment::Payment;
 use tributary_types::{
     Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, Receipt, Signature,
+    TimeMs,
 };
 
 use crate::execute::owners::SignatureResult;
@@ -24,6 +25,8 @@ pub(crate) struct PaymentContext<'a> {
     /// The institution that signed the batch.
     pub(crate) institution: InstitutionId,
     pub(crate) owner_signature: Option<PaymentSignature<'a>>,
+    /// With the time until which the chain will keep their key.
+    pub(crate) terms: Option<&'a (&'a Terms, Option<TimeMs>)>,
     /// Whether its terms have a valid joint signature, which takes the place of the owner's.
     pub(crate) is_signed_jointly: bool,
     /// The position that its outcome will have.
@@ -93,22 +96,5 @@ impl Core {
             Some(_) => Ok(()),
             None => Err(OutcomeCode::UnknownAsset.into()),
         }
-    }
-
-    /// Moves money between two accounts of this chain. All other checks must have passed.
-    pub(crate) fn move_between_accounts(
-        &mut self,
-        debit: u32,
-        credit: u32,
-        payment: &Payment,
-        position: Position,
-    ) -> Result<Receipt, Refusal> {
-        let amount = payment.amount;
-        let debits = self.debits_after(debit, amount)?;
-        let credits = self.accounts.row(credit).credits_after(amount)?;
-        self.clear_with_supply(payment)?;
-        let previous_debit = self.accounts.row_mut(debit).debit(debits, position);
-        let previous_credit = self.accounts.row_mut(credit).credit(credits, position);
-        Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::charter::{ActionClass, Charter, CharterChange, Member, Requirement};
+use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::membership::Departure;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::resolution::AdminAction;
@@ -59,6 +60,15 @@ impl Needed {
                 ActionClass::Assets
             }
             AdminAction::SetRules(_) => ActionClass::Rules,
+            AdminAction::ChangeCompliance(change) => match **change {
+                // An institution's own policy needs no resolution.
+                _ if change.owner().is_some() => return None,
+                // A regulator can take money, as the keys of a member can.
+                ComplianceChange::Appoint(_) => ActionClass::Members,
+                ComplianceChange::Publish(_)
+                | ComplianceChange::Release(_)
+                | ComplianceChange::SetQuota(_) => ActionClass::Rules,
+            },
             AdminAction::ChangeValidators(_) => ActionClass::Validators,
             AdminAction::ChangeShape(change) => match change {
                 AddChain(_) | CancelChain(_) => ActionClass::Validators,

@@ -160,7 +160,8 @@ impl HfChain {
         let merchant = self.merchants.row(number);
         let sent = merchant.chain(source).map_or(Amount::ZERO, |chain| chain.funds_sent);
         let room = Amount::new(PROXY_TOTAL_MAX).checked_sub(sent).unwrap_or_default();
-        let granted = requested.min(merchant.available()).min(room);
+        let available = core.compliance.restrictions.unblocked(merchant.id, merchant.available());
+        let granted = requested.min(available).min(room);
         let debits = merchant.debits.checked_add(granted);
         let control = core.control(source, merchant.asset);
         let owed = control.and_then(|control| core.accounts.row(control).after_owing(granted));

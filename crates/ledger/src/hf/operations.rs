@@ -2,12 +2,12 @@
 //! user chains in the same step. Records stay on this chain.
 
 use tributary_chain::Message;
-use tributary_chain::message::MerchantNotice;
 use tributary_chain::operation::{
-    Action, FloatPolicy, OpenMerchant, RegistryChange, SetFloat, SetStatus,
+    Action, FloatPolicy, OpenMerchant, Operation, RegistryChange, SetFloat, SetStatus,
 };
-use tributary_types::{InstitutionId, OutcomeCode, TimeMs};
+use tributary_types::{InstitutionId, OutcomeCode};
 
+use crate::execute::block::Block;
 use crate::execute::operation::{check_opening, check_status_change};
 use crate::hf::HfChain;
 use crate::refusal::Refusal;
@@ -22,11 +22,12 @@ impl HfChain {
     pub(crate) fn operate(
         &mut self,
         core: &mut Core,
+        block: &mut Block,
         institution: InstitutionId,
-        action: &Action,
-        time: TimeMs,
+        operation: &Operation,
     ) -> Result<(), Refusal> {
-        match action {
+        let time = block.time;
+        match &operation.action {
             Action::OpenMerchant(open) => self.open_merchant(core, open),
             Action::SetMerchantStatus(set) => self.set_status(core, set),
             Action::SetFloat(set) => self.set_float(core, set),
@@ -37,13 +38,16 @@ impl HfChain {
             Action::ChangeShape(change) => self.change_shape(core, change, time),
             Action::ChangeCharter(change) => core.change_charter(change),
             Action::ChangeClearing(change) => self.clearing.change(core, change, time),
+            Action::ChangeCompliance(change) => core.change_compliance(change, block),
             Action::Clear(order) => self.clearing.take_order(core, institution, order, time),
+            Action::Enforce(signed) => self.enforce(core, block, operation.id, signed),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
             Action::AddDocument(add) => self.records.add(core, institution, add, time),
             Action::AnswerDocument(answer) => self.records.answer(institution, answer, time),
             Action::OpenAccount(_)
             | Action::PlaceAccount(_)
             | Action::ChangeSigners(_)
+            | Action::ChangeProfile(_)
             | Action::SetAccountStatus(_) => Err(OutcomeCode::WrongChain.into()),
         }
     }
@@ -62,7 +66,7 @@ impl HfChain {
         if !check_opening(&self.merchants, open.account, is_same)? {
             return Ok(());
         }
-        core.announce(&Message::Merchant(merchant.notice()))?;
+        core.announce(&Message::Merchant(core.notice_of(&merchant)))?;
         self.merchants.insert(merchant);
         Ok(())
     }
@@ -73,6 +77,7 @@ impl HfChain {
         if !check_status_change(merchant.status, set.status)? {
             return Ok(());
         }
+        core.compliance.restrictions.check_status(set.account, set.status)?;
         self.change(core, number, |merchant| merchant.status = set.status)
     }
 
@@ -95,21 +100,9 @@ impl HfChain {
     ) -> Result<(), Refusal> {
         let mut changed = self.merchants.row(number).clone();
         change(&mut changed);
-        core.announce(&Message::Merchant(changed.notice()))?;
+        core.announce(&Message::Merchant(core.notice_of(&changed)))?;
         *self.merchants.row_mut(number) = changed;
         Ok(())
-    }
-}
-
-impl Merchant {
-    /// The merchant's properties that user chains need.
-    pub(crate) const fn notice(&self) -> MerchantNotice {
-        MerchantNotice {
-            account: self.id,
-            asset: self.asset,
-            status: self.status,
-            float: self.float,
-        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Payments on the HF chain: between merchants, and to and from issuers.
 
-use tributary_types::{Amount, OutcomeCode, Position, Receipt};
+use tributary_types::{Amount, OutcomeCode, Position, Receipt, TimeMs};
 
 use crate::execute::movement::HfMovement;
 use crate::execute::payment::{PaymentContext, moved};
@@ -18,6 +18,7 @@ impl HfChain {
     pub(crate) fn pay(
         &mut self,
         core: &mut Core,
+        time: TimeMs,
         movement: HfMovement,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
@@ -25,9 +26,9 @@ impl HfChain {
         context.check_authority(core)?;
         context.check_amount(core)?;
         let (previous_debit, previous_credit) = match movement {
-            HfMovement::HfToHf => self.pay_merchant(core, context)?,
+            HfMovement::HfToHf => self.pay_merchant(core, time, context)?,
             HfMovement::IssuerToHf => self.issue(core, context)?,
-            HfMovement::HfToIssuer => self.redeem(core, context)?,
+            HfMovement::HfToIssuer => self.redeem(core, time, context)?,
         };
         Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
     }
@@ -35,14 +36,16 @@ impl HfChain {
     fn pay_merchant(
         &mut self,
         core: &mut Core,
+        time: TimeMs,
         context: &PaymentContext<'_>,
     ) -> Result<(Position, Position), Refusal> {
         let payment = context.payment;
         let (debit, credit) =
             core.find_parties(payment, context.row_hints, &self.merchants, &self.merchants)?;
         let (payer, payee) = (self.merchants.row(debit), self.merchants.row(credit));
-        let debits = payer.debits_after(payment.amount)?;
+        let debits = payer.debits_after(core, payment.amount)?;
         let credits = account::credits_after(payee.credits, payment.amount)?;
+        core.check_merchant_policies(context, time)?;
         core.clear_with_supply(payment)?;
         let previous_debit = self.merchants.row_mut(debit).debit(debits, context.position);
         let previous_credit = self.merchants.row_mut(credit).credit(credits, context.position);
@@ -69,14 +72,16 @@ impl HfChain {
     fn redeem(
         &mut self,
         core: &mut Core,
+        time: TimeMs,
         context: &PaymentContext<'_>,
     ) -> Result<(Position, Position), Refusal> {
         let payment = context.payment;
         let (debit, credit) =
             core.find_parties(payment, context.row_hints, &self.merchants, &core.accounts)?;
         let (payer, issuer) = (self.merchants.row(debit), core.accounts.row(credit));
-        let debits = payer.debits_after(payment.amount)?;
+        let debits = payer.debits_after(core, payment.amount)?;
         let credits = issuer.credits_after(payment.amount)?;
+        core.check_merchant_policies(context, time)?;
         core.clear_with_supply(payment)?;
         let previous_debit = self.merchants.row_mut(debit).debit(debits, context.position);
         let previous_credit = core.accounts.row_mut(credit).credit(credits, context.position);
@@ -85,20 +90,20 @@ impl HfChain {
 }
 
 impl Merchant {
-    fn debits_after(&self, amount: Amount) -> Result<Amount, Refusal> {
-        let available = self.available();
+    fn debits_after(&self, core: &Core, amount: Amount) -> Result<Amount, Refusal> {
+        let available = core.compliance.restrictions.unblocked(self.id, self.available());
         if available < amount {
             return Err(Refusal::insufficient(available));
         }
         self.debits.checked_add(amount).ok_or(OutcomeCode::AmountOverflow.into())
     }
 
-    const fn debit(&mut self, debits: Amount, position: Position) -> Position {
+    pub(crate) const fn debit(&mut self, debits: Amount, position: Position) -> Position {
         self.debits = debits;
         std::mem::replace(&mut self.last, position)
     }
 
-    const fn credit(&mut self, credits: Amount, position: Position) -> Position {
+    pub(crate) const fn credit(&mut self, credits: Amount, position: Position) -> Position {
         self.credits = credits;
         std::mem::replace(&mut self.last, position)
     }

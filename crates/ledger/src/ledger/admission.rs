@@ -57,6 +57,10 @@ pub enum AdmissionError {
     NoClearing,
     #[error("a capture has no legs until an operator runs `tributary rules upgrade`")]
     NoSplitCaptures,
+    #[error(
+        "the rules know no policies, levels or orders until an operator runs `tributary rules upgrade`"
+    )]
+    NoCompliance,
 }
 
 impl Ledger {
@@ -97,6 +101,9 @@ impl Ledger {
                     }
                     Action::ChangeSigners(_) => AdmissionError::NoSigners,
                     Action::ChangeClearing(_) | Action::Clear(_) => AdmissionError::NoClearing,
+                    Action::ChangeCompliance(_) | Action::ChangeProfile(_) | Action::Enforce(_) => {
+                        AdmissionError::NoCompliance
+                    }
                     _ => AdmissionError::FixedShape,
                 });
             }
@@ -119,6 +126,11 @@ impl Ledger {
             && batch.terms.iter().any(|it| it.terms.document.is_some())
         {
             return Err(AdmissionError::NoDocuments);
+        }
+        if !self.core.rules.version.has_compliance
+            && batch.terms.iter().any(|it| it.terms.are_for_policies())
+        {
+            return Err(AdmissionError::NoCompliance);
         }
         if !self.core.rules.version.has_split_captures
             && batch.terms.iter().any(|it| it.terms.purpose.is_split_capture())
@@ -157,10 +169,7 @@ fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
         }
         lowest = entry.payment + 1;
     }
-    let verifications = batch.operations.iter().map(|it| match &it.action {
-        Action::ChangeSigners(order) => order.verifications(),
-        _ => 0,
-    });
+    let verifications = batch.operations.iter().map(|it| it.action.verifications());
     check_count("keys and signatures of signers", verifications.sum(), BATCH_OPERATIONS_MAX)?;
     if !terms::is_in_order(&batch.terms, batch.payments.len()) {
         return Err(AdmissionError::Terms);

@@ -13,6 +13,7 @@ use super::ShapeMessage;
 use super::copy::{Giving, ROWS_PER_BLOCK};
 use super::message::HandOver;
 use super::slot_rows::{MovingTable, ROWS_PER_MESSAGE, SlotRow, send_rows};
+use crate::compliance::{ExecutedOrder, ProfileRow};
 use crate::execute::block::Block;
 use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX};
 use crate::sealed::{Log, PAGE_RECORDS_MAX};
@@ -96,7 +97,7 @@ impl UserChain {
             return Err(Obstacle::Channel);
         }
         core.shape.rows_by_slot.update(core.accounts.rows());
-        if Account::count(core, group.slots) + AccountSigners::count(core, group.slots)
+        if Account::count(core, group.slots) + core.rows_beside_accounts(group.slots)
             > GROUP_ROWS_MAX
         {
             return Err(Obstacle::SlotTooLarge);
@@ -145,7 +146,7 @@ impl UserChain {
         }
         let rows = Account::count(core, group.slots) + Hold::count(core, group.slots);
         match room_for_holds {
-            None if rows > GROUP_ROWS_MAX || AccountSigners::count(core, group.slots) > 0 => {
+            None if rows > GROUP_ROWS_MAX || core.rows_beside_accounts(group.slots) > 0 => {
                 core.ask_for_room();
                 return Ok(false);
             }
@@ -252,7 +253,7 @@ impl Core {
         let holds_follow = rows + holds > GROUP_ROWS_MAX;
         let sent_at_once = if holds_follow { rows } else { rows + holds };
         // Only a receiver that answers has the rules for these.
-        let needs_answer = holds_follow || AccountSigners::count(self, group.slots) > 0;
+        let needs_answer = holds_follow || self.rows_beside_accounts(group.slots) > 0;
         if sent_at_once as u64 > room || needs_answer && room_for_holds.is_none() {
             self.ask_for_room();
             return Ok(false);
@@ -287,6 +288,13 @@ impl Core {
         } else {
             Err(obstacle)
         }
+    }
+
+    /// The rows that came with version 8 of the rules, and must leave in one block with their accounts.
+    pub(super) fn rows_beside_accounts(&self, slots: SlotRange) -> usize {
+        AccountSigners::count(self, slots)
+            + ProfileRow::count(self, slots)
+            + ExecutedOrder::count(self, slots)
     }
 
     fn rest_of(&mut self, slots: SlotRange) -> Rest {

@@ -10,7 +10,10 @@ use tributary_types::{ChainId, OutcomeCode};
 
 use super::ShapeMessage;
 use crate::hf::HfChain;
-use crate::limits::{ASSETS_MAX, CHAINS_MAX, INSTITUTIONS_MAX, OUTBOX_REQUESTS_MAX};
+use crate::limits::{
+    ASSETS_MAX, CHAINS_MAX, INSTITUTIONS_MAX, OUTBOX_REQUESTS_MAX, RELEASED_MAX,
+    RELEASED_OF_OWNER_MAX,
+};
 use crate::refusal::Refusal;
 use crate::shape::{ChainStatus, Joining};
 use crate::state::Core;
@@ -18,16 +21,28 @@ use crate::state::Core;
 /// Merchants fill an outbox only this far, which leaves room for announcements.
 const COPY_MESSAGES_MAX: usize = OUTBOX_REQUESTS_MAX / 4;
 const _: () = assert!(
-    3 + CHAINS_MAX + 2 * ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
+    6 + CHAINS_MAX
+        + 2 * ASSETS_MAX
+        + INSTITUTIONS_MAX
+        + PLACEMENT_RULES_MAX
+        + RELEASED_MAX
+        + RELEASED_OF_OWNER_MAX
+        < OUTBOX_REQUESTS_MAX
 );
 
 impl Core {
     /// Sends a message to every user chain. Sends nothing if the outbox of an active one is full.
     pub(crate) fn announce(&mut self, message: &Message) -> Result<(), Refusal> {
-        let mut chains = self.active_chains();
+        let chains = self.active_chains();
         if !chains.iter().all(|chain| self.channels.can_send_request(*chain)) {
             return Err(OutcomeCode::LimitReached.into());
         }
+        self.announce_to(chains, message);
+        Ok(())
+    }
+
+    /// Sends a message to these active chains, which have room for it, and to the joining ones.
+    pub(crate) fn announce_to(&mut self, mut chains: Vec<ChainId>, message: &Message) {
         for place in 0..self.shape.plan.get().joining.len() {
             let Joining { chain, copied, .. } = self.shape.plan.get().joining[place];
             if copied.is_some() && self.channels.can_send_request(chain) {
@@ -40,7 +55,6 @@ impl Core {
         for chain in chains {
             self.channels.send(chain, message.clone());
         }
-        Ok(())
     }
 
     /// Whether this chain is joining, and may still get a charter as its next message. Until then it has
@@ -84,6 +98,7 @@ impl Core {
         for message in chains.chain(placement).map(Message::from).chain(entries) {
             self.channels.send(chain, message);
         }
+        self.send_compliance(chain);
     }
 }
 
@@ -121,7 +136,8 @@ impl HfChain {
         let (merchants, room) =
             (self.merchants.rows(), COPY_MESSAGES_MAX.saturating_sub(waiting(core)));
         for merchant in merchants.iter().skip(*copied as usize).take(room) {
-            core.channels.send(chain, Message::Merchant(merchant.notice()));
+            let notice = core.notice_of(merchant);
+            core.channels.send(chain, Message::Merchant(notice));
             *copied += 1;
         }
         if *copied as usize == merchants.len() {

@@ -11,6 +11,7 @@ use tributary_types::{ChainId, PaymentId, Slot, TimeMs, canonical, canonical_enu
 
 use super::former_owners::{FormerOwner, IdQuestion};
 use crate::clearing::{PositionReport, SchemeNotice, ShareOrders};
+use crate::compliance::{ComplianceNotice, ExecutedOrder, ProfileRow};
 use crate::governance::CharterNotice;
 use crate::refusal::RuleBroken;
 use crate::shape::{AddedChain, Group, IdUse, Obstacle};
@@ -32,6 +33,8 @@ pub(crate) enum ShapeMessage {
     /// This and the next one: once an asset has an agent or one issuer.
     Scheme(SchemeNotice),
     Shares(ShareOrders),
+    /// From the first release, regulator or quota on.
+    Compliance(ComplianceNotice),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -54,8 +57,10 @@ pub(crate) enum ShapeMessage {
     Holds(Vec<Hold>),
     Refunded(Vec<RefundedPayment>),
     Keys(Vec<KeptKey>),
-    /// Only after a `Room`, which shows that the receiver has version 8 of the rules.
+    /// This and the next two: only after a `Room`, which shows that the receiver has version 8 of the rules.
     Signers(Vec<AccountSigners>),
+    Profiles(Vec<ProfileRow>),
+    Orders(Vec<ExecutedOrder>),
     HandOver(HandOver),
     /// The receiver's answer to `Keys` without keys: the number of the group, and the further holds
     /// that it can take. It has room for as many rows as at first.
@@ -97,6 +102,9 @@ canonical_enum!(ShapeMessage, "shape message", {
     24 => Scheme(SchemeNotice),
     25 => Shares(ShareOrders),
     26 => Positions(PositionReport),
+    27 => Compliance(ComplianceNotice),
+    28 => Profiles(Vec<ProfileRow>),
+    29 => Orders(Vec<ExecutedOrder>),
     64 => Epochs(Vec<Epoch>),
 });
 

@@ -38,9 +38,16 @@ impl UserChain {
             ShapeMessage::Signers(rows) if core.rules.version.has_signers => {
                 core.take_rows(source, rows, block.time)
             }
-            ShapeMessage::Room(_) | ShapeMessage::Signers(_) => {
-                Err(RuleBroken("malformed message about the shape"))
+            ShapeMessage::Profiles(rows) if core.rules.version.has_compliance => {
+                core.take_rows(source, rows, block.time)
             }
+            ShapeMessage::Orders(rows) if core.rules.version.has_compliance => {
+                core.take_rows(source, rows, block.time)
+            }
+            ShapeMessage::Room(_)
+            | ShapeMessage::Signers(_)
+            | ShapeMessage::Profiles(_)
+            | ShapeMessage::Orders(_) => Err(RuleBroken("malformed message about the shape")),
             ShapeMessage::Keys(rows) => core.take_rows(source, rows, block.time),
             ShapeMessage::HandOver(hand_over) => {
                 core.take_slots(source, hand_over, block.time)?;
@@ -59,6 +66,7 @@ impl UserChain {
             | ShapeMessage::CharterTaken(_)
             | ShapeMessage::Scheme(_)
             | ShapeMessage::Shares(_)
+            | ShapeMessage::Compliance(_)
             | ShapeMessage::Positions(_)
             | ShapeMessage::Expect(_)
             | ShapeMessage::Give(_)
@@ -86,6 +94,7 @@ impl UserChain {
             }
             ShapeMessage::Charter(notice) => core.learn_charter(notice, block)?,
             ShapeMessage::Scheme(notice) => core.learn_scheme(notice, block)?,
+            ShapeMessage::Compliance(notice) => core.learn_compliance(notice, block)?,
             ShapeMessage::Shares(orders) => core.change_shares(orders)?,
             ShapeMessage::Placement(entry) => core.learn_placement(entry)?,
             ShapeMessage::Routes(routes) => self.learn_routes(core, block, &routes),

@@ -10,7 +10,6 @@ use super::{SlotRow as _, of_payers};
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::GROUP_ROWS_MAX;
 use crate::shape::{StuckCause, StuckSlot, StuckSlots};
-use crate::signers::AccountSigners;
 use crate::state::Core;
 use crate::terms::{Hold, KeptKey, RefundedPayment};
 
@@ -39,9 +38,9 @@ impl Ledger {
             }
             let own = SlotRange { first: slot, last: slot, ..slots };
             let (accounts, rows) = (accounts[usize::from(slot.get())], core.rows_in_one_block(own));
-            let signers = AccountSigners::count(core, own);
-            let accounts = accounts + signers;
-            counted += rows + signers;
+            let beside = core.rows_beside_accounts(own);
+            let accounts = accounts + beside;
+            counted += rows + beside;
             let stuck = |cause, account, payments| StuckSlot { slot, cause, account, payments };
             if let Some((peer, payer)) = waiting.get(&slot) {
                 found.slots.push(stuck(StuckCause::FrozenPeer(*peer), Some(*payer), Vec::new()));

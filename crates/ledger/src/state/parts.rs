@@ -20,6 +20,7 @@ use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
 use crate::clearing::{ClearingHouse, Tallies};
 use crate::collections::unsaved::Prepared;
+use crate::compliance::{Compliance, ExecutedOrder, ProfileRow};
 use crate::hf::HfChain;
 use crate::ledger::{ChainState, Ledger};
 use crate::resharding::OnMove::{self, Stays};
@@ -121,6 +122,8 @@ impl Core {
             governance,
             acts,
             tallies: Tallies { rows: tallies, reporting, hints: _, postponed: _ },
+            compliance:
+                Compliance { in_force, versions, releases, profiles, orders, restrictions: _ },
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
@@ -162,6 +165,21 @@ impl Core {
         visit(section::GOVERNANCE, governance, Stays);
         visit(section::ACTS, acts, Stays);
         visit(section::ENGINE, engine, Stays);
+        if version.has_compliance {
+            visit(section::IN_FORCE, in_force, Stays);
+            visit(section::POLICY_VERSIONS, versions, Stays);
+            visit(section::RELEASES, releases, Stays);
+            visit(
+                section::PROFILES,
+                &mut Entries::once_used(profiles),
+                OnMove::rows::<ProfileRow>(),
+            );
+            visit(
+                section::ORDERS,
+                &mut Entries::once_used(orders),
+                OnMove::rows::<ExecutedOrder>(),
+            );
+        }
     }
 }
 
@@ -279,4 +297,12 @@ pub(crate) mod section {
     pub(crate) const CLEARING_CHAINS: u8 = 41;
     /// One page, once BFT is ordered or runs.
     pub(crate) const ENGINE: u8 = 42;
+    /// One page, from the first release, regulator or quota on.
+    pub(crate) const IN_FORCE: u8 = 43;
+    /// This section and the next: by the number of the entry. Only the HF chain has the first.
+    pub(crate) const POLICY_VERSIONS: u8 = 44;
+    pub(crate) const RELEASES: u8 = 45;
+    /// This section and the next: by row number.
+    pub(crate) const PROFILES: u8 = 46;
+    pub(crate) const ORDERS: u8 = 47;
 }

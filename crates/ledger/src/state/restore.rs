@@ -159,6 +159,7 @@ fn restore(
         let key = PageKey { section: section::HOLDS, number: 0 };
         return Err((key, "a hold is not covered by its payer's balance".to_owned()));
     }
+    core.compliance.derive_restrictions();
     core.terms.sealed.logs.iter_mut().for_each(|log| log.restored_at(header.height));
     match &mut chain_state {
         ChainState::User(user) => user.derive_lists(),

@@ -132,7 +132,10 @@ impl Ledger {
             ChainState::Hf(_) => 0,
         };
         let ids = self.core.window.undigested() / IDS_PER_ROW;
-        let rows = self.core.accounts.touched() + proxies + self.core.terms.touched();
+        let rows = self.core.accounts.touched()
+            + proxies
+            + self.core.terms.touched()
+            + self.core.compliance.profiles.touched();
         rows + ids > ROWS_FEW && self.needs_state_root(time)
     }
 

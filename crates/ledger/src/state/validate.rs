@@ -63,6 +63,11 @@ impl Ledger {
             core.signers.iter().all(|it| core.fits_its_account(it)),
             || "an account with signers is missing, or has another owner".to_owned(),
         )?;
+        check(
+            "profiles and orders belong to accounts of this chain",
+            core.are_profiles_consistent() && core.are_orders_consistent(),
+            || "an account is missing, or its restriction is not that of its orders".to_owned(),
+        )?;
         check("holds are covered and counted", self.core.are_holds_consistent(), || {
             "a payer's holds exceed its balance, or have another sum".to_owned()
         })?;

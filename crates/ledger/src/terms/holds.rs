@@ -17,6 +17,7 @@ use tributary_types::{
 use super::splits::{legs_of, total_of};
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
+use crate::compliance::Tests;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
@@ -122,9 +123,9 @@ impl Payers {
 
 impl UserChain {
     pub(super) fn hold(
-        &self,
+        &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
         duration_ms: u64,
     ) -> Result<Receipt, Refusal> {
@@ -144,6 +145,8 @@ impl UserChain {
         {
             return Err(OutcomeCode::LimitReached.into());
         }
+        let writes =
+            self.check_policies(core, block, context, Tests::of(payment, Some(payer), None))?;
         core.reserve_headroom(payment)?;
         let hold = Hold {
             id: payment.id,
@@ -156,10 +159,12 @@ impl UserChain {
         };
         core.terms.holds.table.insert(hold);
         core.terms.holds.payers.add(payer, &hold);
+        self.write_for_policies(core, block, writes);
+        core.compliance.count_hold(payment.debit, payment.amount);
         Ok(Receipt::refused(OutcomeCode::Held, Amount::new(hold.until.get().into())))
     }
 
-    /// Needs no signature of the owner, who signed the hold.
+    /// Needs no signature of the owner, who signed the hold. The policies were applied to the hold too.
     pub(super) fn capture(
         &mut self,
         core: &mut Core,
@@ -181,6 +186,7 @@ impl UserChain {
         let (payer, credits) = self.credits_of(core, context, &legs)?;
         let debit = (payer, core.accounts.row(payer).debits_after(amount)?);
         core.release(hold, amount);
+        core.compliance.leave_out_of_totals(hold.payer, amount);
         legs.iter().for_each(|leg| core.count(leg));
         let receipt = self.book(core, block, debit, credits[0], context.position);
         self.book_further_legs(core, block, debit, (&legs, &credits), fingerprint);
@@ -189,20 +195,33 @@ impl UserChain {
 }
 
 impl Core {
-    /// An account's debit total after it pays `amount` with money that is not held.
+    /// An account's debit total after it pays `amount` with money that is neither held nor blocked.
     ///
     /// # Errors
     /// `insufficient_funds` with the available amount; `amount_overflow`.
     #[inline]
     pub(crate) fn debits_after(&self, payer: u32, amount: Amount) -> Result<Amount, Refusal> {
-        let payers = &self.terms.holds.payers;
-        if payers.has_holds(payer) {
-            let available = self.available(payers, payer);
+        let (account, restrictions) = (self.accounts.row(payer), &self.compliance.restrictions);
+        if self.terms.holds.payers.has_holds(payer)
+            || !restrictions.are_none() && restrictions.of(account.id).is_some()
+        {
+            let available = restrictions.unblocked(account.id, self.unheld(payer));
             if available < amount {
                 return Err(Refusal::insufficient(available));
             }
         }
-        self.accounts.row(payer).debits_after(amount)
+        account.debits_after(amount)
+    }
+
+    /// A customer's balance without its held money.
+    #[inline]
+    pub(crate) fn unheld(&self, payer: u32) -> Amount {
+        let (payers, account) = (&self.terms.holds.payers, self.accounts.row(payer));
+        if payers.has_holds(payer) {
+            self.available(payers, payer)
+        } else {
+            account.credits.checked_sub(account.debits).unwrap_or_default()
+        }
     }
 
     /// Works whatever the status of the accounts is.

@@ -92,7 +92,7 @@ impl UserChain {
     pub(super) fn refund(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
         terms: &RefundTerms,
         is_proved: bool,

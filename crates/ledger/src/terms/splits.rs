@@ -8,6 +8,7 @@ use tributary_chain::terms::{self, Leg};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, Amount, Link, OutcomeCode, PaymentRecord, Receipt};
 
+use crate::compliance::Tests;
 use crate::execute::block::Block;
 use crate::execute::payment::{PaymentContext, RowHints};
 use crate::refusal::Refusal;
@@ -32,10 +33,13 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let total = total_of(&legs);
         let debit = (payer, core.debits_after(payer, total)?);
+        let tests = Tests { legs: &legs, payer: Some(payer), payee: None };
+        let writes = self.check_policies(core, block, context, tests)?;
         core.clear_legs(&legs)?;
 
         let first = self.book(core, block, debit, credits[0], context.position);
         self.book_further_legs(core, block, debit, (&legs, &credits), fingerprint);
+        self.write_for_policies(core, block, writes);
         Ok(Receipt { detail: Link::LegOf(context.payment.id).to_detail(), ..first })
     }
 

@@ -10,7 +10,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{ChainId, OutcomeCode, PaymentRecord, Position};
 
 use super::UserChain;
-use super::transfers::{credit_transfer, return_money};
+use super::transfers::return_money;
 use crate::execute::block::Block;
 use crate::execute::payment::moved;
 use crate::refusal::{Refusal, RuleBroken};
@@ -29,7 +29,7 @@ impl UserChain {
         let payment = self.oldest_transfer(source, reply.id)?;
         let (owner, position) = (core.owner_of(payment.credit), block.late_position());
         let credited = if owner == core.rules.chain {
-            credit_transfer(core, source, &payment, position)
+            self.credit_transfer(core, block, source, &payment)
         } else {
             let end = payment.id.time().plus_ms(core.rules.parameters.id_window_back_ms);
             let late = Some(owner).filter(|owner| *owner != source);

@@ -1,9 +1,10 @@
 //! Operations on a user chain open user accounts and change their status.
 
-use tributary_chain::operation::{AccountStatus, Action, OpenAccount, SetStatus};
+use tributary_chain::operation::{AccountStatus, Action, OpenAccount, Operation, SetStatus};
 use tributary_chain::placement::{PlaceAccount, in_slot};
 use tributary_types::{InstitutionId, OutcomeCode, TimeMs};
 
+use crate::execute::block::Block;
 use crate::execute::operation::{check_opening, check_status_change};
 use crate::refusal::Refusal;
 use crate::state::Core;
@@ -18,22 +19,26 @@ impl UserChain {
     pub(crate) fn operate(
         &mut self,
         core: &mut Core,
+        block: &mut Block,
         institution: InstitutionId,
-        action: &Action,
-        time: TimeMs,
+        operation: &Operation,
     ) -> Result<(), Refusal> {
-        match action {
+        let time = block.time;
+        match &operation.action {
             Action::OpenAccount(open) => open_account(core, open, time),
             Action::PlaceAccount(place) => place_account(core, place, time),
             Action::SetAccountStatus(set) => self.set_status(core, set),
             Action::ChangeSigners(order) => core.change_signers(order, time),
+            Action::ChangeProfile(change) => core.change_profile(change),
             // It takes effect at the end of the block.
             Action::SetRules(_) => Ok(()),
             Action::ChangeValidators(order) => core.change_validators(order),
+            Action::Enforce(signed) => self.enforce(core, block, operation.id, signed),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
             Action::OpenMerchant(_)
             | Action::ChangeClearing(_)
             | Action::Clear(_)
+            | Action::ChangeCompliance(_)
             | Action::ChangeCharter(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
@@ -50,6 +55,7 @@ impl UserChain {
         if !check_status_change(account.status, set.status)? {
             return Ok(());
         }
+        core.compliance.restrictions.check_status(set.account, set.status)?;
         let awaits_refund = core.rules.version.keeps_refunded_users_open
             && self.waiting_payees.contains_key(&account.id);
         let awaits_money = awaits_refund || self.transfers.has_payer(account.id);

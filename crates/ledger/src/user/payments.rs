@@ -3,6 +3,7 @@
 use tributary_chain::Counters;
 use tributary_types::{Amount, OutcomeCode, Position, Receipt};
 
+use crate::compliance::Tests;
 use crate::execute::block::Block;
 use crate::execute::movement::{UserMovement, user_chain_of};
 use crate::execute::payment::{PaymentContext, moved};
@@ -19,7 +20,7 @@ impl UserChain {
     pub(crate) fn pay(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         movement: UserMovement,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
@@ -35,15 +36,15 @@ impl UserChain {
             UserMovement::UserToUser => {
                 let payee_chain = user_chain_of(context.payment.credit, &core.rules.routes);
                 match payee_chain.filter(|chain| *chain != core.rules.chain) {
-                    Some(peer) => self.transfer_out(core, peer, context),
-                    None => pay_between_accounts(core, context),
+                    Some(peer) => self.transfer_out(core, block, peer, context),
+                    None => self.pay_between_accounts(core, block, context),
                 }
             }
             UserMovement::IssuerToUser | UserMovement::UserToIssuer => {
                 if core.shape.has_moves() {
                     core.open_issuer_of(context.payment)?;
                 }
-                pay_between_accounts(core, context)
+                self.pay_between_accounts(core, block, context)
             }
         }
     }
@@ -52,7 +53,7 @@ impl UserChain {
     fn pay_merchant(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let payment = context.payment;
@@ -61,8 +62,12 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let debits = core.debits_after(payer, payment.amount)?;
         let counters = self.proxies.row(proxy).after_payment(payment.amount)?;
+        let writes =
+            self.check_policies(core, block, context, Tests::of(payment, Some(payer), None))?;
         core.clear(payment)?;
-        Ok(self.book(core, block, (payer, debits), (proxy, counters), context.position))
+        let receipt = self.book(core, block, (payer, debits), (proxy, counters), context.position);
+        self.write_for_policies(core, block, writes);
+        Ok(receipt)
     }
 
     /// Writes the checked totals of a payment from a user to a proxy.
@@ -87,14 +92,16 @@ impl UserChain {
     pub(crate) fn pay_back(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let payment = context.payment;
         let (debit, credit) =
             core.find_parties(payment, context.row_hints, &self.proxies, &core.accounts)?;
-        let (proxy, payee) = (self.proxies.row(debit), core.accounts.row(credit));
-        let credits = payee.credits_after(payment.amount)?;
+        let credits = core.accounts.row(credit).credits_after(payment.amount)?;
+        let writes =
+            self.check_policies(core, block, context, Tests::of(payment, None, Some(credit)))?;
+        let proxy = self.proxies.row(debit);
         if proxy.waiting.is_none() {
             match proxy.after_refund(payment.amount) {
                 Ok(counters) => {
@@ -104,6 +111,7 @@ impl UserChain {
                     let previous_debit = std::mem::replace(&mut proxy.last, context.position);
                     let payee = core.accounts.row_mut(credit);
                     let previous_credit = payee.credit(credits, context.position);
+                    self.write_for_policies(core, block, writes);
                     return Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit));
                 }
                 Err(refusal) if refusal.code != OutcomeCode::InsufficientFunds => {
@@ -115,13 +123,26 @@ impl UserChain {
         self.enqueue_refund(core, debit, WaitingRefund { payment: *payment })?;
         Ok(moved(OutcomeCode::AwaitingFunds, Position::NONE, Position::NONE))
     }
-}
 
-/// Moves money between users of this chain, or between a user and an issuer of this chain.
-fn pay_between_accounts(core: &mut Core, context: &PaymentContext<'_>) -> Result<Receipt, Refusal> {
-    let payment = context.payment;
-    let (debit, credit) =
-        core.find_parties(payment, context.row_hints, &core.accounts, &core.accounts)?;
-    context.check_owner(core.accounts.row(debit), core)?;
-    core.move_between_accounts(debit, credit, payment, context.position)
+    /// Moves money between users of this chain, or between a user and an issuer of this chain.
+    fn pay_between_accounts(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        context: &PaymentContext<'_>,
+    ) -> Result<Receipt, Refusal> {
+        let payment = context.payment;
+        let (debit, credit) =
+            core.find_parties(payment, context.row_hints, &core.accounts, &core.accounts)?;
+        context.check_owner(core.accounts.row(debit), core)?;
+        let debits = core.debits_after(debit, payment.amount)?;
+        let credits = core.accounts.row(credit).credits_after(payment.amount)?;
+        let tests = Tests::of(payment, Some(debit), Some(credit));
+        let writes = self.check_policies(core, block, context, tests)?;
+        core.clear_with_supply(payment)?;
+        let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
+        let previous_credit = core.accounts.row_mut(credit).credit(credits, context.position);
+        self.write_for_policies(core, block, writes);
+        Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
+    }
 }

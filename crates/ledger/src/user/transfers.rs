@@ -17,6 +17,7 @@ use tributary_types::{
 };
 
 use crate::collections::queue::Queue;
+use crate::compliance::Tests;
 use crate::execute::block::Block;
 use crate::execute::movement::{Movement, UserMovement, check_user_slot};
 use crate::execute::party::PartyRow as _;
@@ -33,8 +34,8 @@ use crate::user::UserChain;
 #[derive(Debug, Clone)]
 pub(crate) struct Transfers {
     queues: BTreeMap<ChainId, Queue<InTransit>>,
-    /// Number of unanswered transfers of each payer. An account with any cannot be closed.
-    payers: BTreeMap<AccountId, u32>,
+    /// Number and sum of the unanswered transfers of each payer. An account with any cannot be closed.
+    payers: BTreeMap<AccountId, (u32, u128)>,
     hash: Hash,
     stale: bool,
     dirty: BTreeSet<ChainId>,
@@ -78,6 +79,11 @@ impl Transfers {
         self.payers.contains_key(&account)
     }
 
+    /// What may come back to this payer.
+    pub(crate) fn sum_of(&self, payer: AccountId) -> Amount {
+        Amount::new(self.payers.get(&payer).map_or(0, |(_, sum)| *sum))
+    }
+
     /// The accounts with unanswered transfers.
     pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
         self.payers.keys().copied()
@@ -93,16 +99,16 @@ impl Transfers {
     }
 
     /// What `payers` must be, by the queues.
-    fn derived_payers(&self) -> BTreeMap<AccountId, u32> {
+    fn derived_payers(&self) -> BTreeMap<AccountId, (u32, u128)> {
         let mut payers = BTreeMap::new();
         for transit in self.queues.values().flat_map(Queue::iter) {
-            *payers.entry(transit.payment.debit).or_insert(0) += 1;
+            count_in(&mut payers, &transit.payment);
         }
         payers
     }
 
     pub(super) fn push(&mut self, peer: ChainId, payment: Payment) {
-        *self.payers.entry(payment.debit).or_insert(0) += 1;
+        count_in(&mut self.payers, &payment);
         self.queues.entry(peer).or_default().push(InTransit { payment });
         self.stale = true;
         self.dirty.insert(peer);
@@ -111,8 +117,8 @@ impl Transfers {
     pub(super) fn pop(&mut self, peer: ChainId) {
         let popped = self.queues.get_mut(&peer).and_then(Queue::pop);
         if let Some(InTransit { payment }) = popped {
-            if let Some(count) = self.payers.get_mut(&payment.debit) {
-                *count -= 1;
+            if let Some((count, sum)) = self.payers.get_mut(&payment.debit) {
+                (*count, *sum) = (*count - 1, sum.wrapping_sub(payment.amount.get()));
                 if *count == 0 {
                     self.payers.remove(&payment.debit);
                 }
@@ -121,6 +127,12 @@ impl Transfers {
             self.dirty.insert(peer);
         }
     }
+}
+
+/// Only the amounts of rules before version 5 can make a sum wrap around.
+fn count_in(payers: &mut BTreeMap<AccountId, (u32, u128)>, payment: &Payment) {
+    let (count, sum) = payers.entry(payment.debit).or_default();
+    (*count, *sum) = (*count + 1, sum.wrapping_add(payment.amount.get()));
 }
 
 /// One page for each peer. The peers ascend, and a peer's index is its page number.
@@ -197,6 +209,7 @@ impl UserChain {
     pub(crate) fn transfer_out(
         &mut self,
         core: &mut Core,
+        block: &mut Block,
         peer: ChainId,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
@@ -214,11 +227,14 @@ impl UserChain {
         if !self.can_ask(core, peer) {
             return Err(OutcomeCode::LimitReached.into());
         }
+        let writes =
+            self.check_policies(core, block, context, Tests::of(payment, Some(debit), None))?;
         core.reserve_headroom(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         core.accounts.row_mut(control).set_totals(owed);
         core.channels.send(peer, Message::Transfer(Transfer { payment: *context.record }));
         self.transfers.push(peer, *payment);
+        self.write_for_policies(core, block, writes);
         Ok(moved(OutcomeCode::InTransit, previous_debit, Position::NONE))
     }
 
@@ -247,8 +263,7 @@ impl UserChain {
             core.channels.send(source, reply.into());
             return Ok(());
         }
-        let position = block.late_position();
-        let receipt = match credit_transfer(core, source, &payment, position) {
+        let receipt = match self.credit_transfer(core, block, source, &payment) {
             Ok(previous_credit) => moved(OutcomeCode::Committed, Position::NONE, previous_credit),
             Err(refusal) => refusal.into(),
         };
@@ -285,26 +300,29 @@ impl UserChain {
         core.decide(block, &payment, receipt);
         Ok(())
     }
-}
 
-/// Credits the payee. Returns the position of the previous entry in its history.
-pub(super) fn credit_transfer(
-    core: &mut Core,
-    source: ChainId,
-    payment: &Payment,
-    position: Position,
-) -> Result<Position, Refusal> {
-    check_user_slot(payment.credit, &core.rules)?;
-    core.check_asset(payment.asset)?;
-    let control = core.control(source, payment.asset).ok_or(OutcomeCode::UnknownAsset)?;
-    let credit = core.accounts.credit_row(payment.credit, None)?;
-    let payee = core.accounts.row(credit);
-    core.check_parties(payment, None, Some(payee.party()))?;
-    let credits = payee.credits_after(payment.amount)?;
-    let overflow = OutcomeCode::AmountOverflow;
-    let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;
-    core.accounts.row_mut(control).set_totals(totals);
-    Ok(core.accounts.row_mut(credit).credit(credits, position))
+    /// Credits the payee as the next late outcome. Returns the position of the previous entry in its history.
+    pub(super) fn credit_transfer(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        source: ChainId,
+        payment: &Payment,
+    ) -> Result<Position, Refusal> {
+        check_user_slot(payment.credit, &core.rules)?;
+        core.check_asset(payment.asset)?;
+        let control = core.control(source, payment.asset).ok_or(OutcomeCode::UnknownAsset)?;
+        let credit = core.accounts.credit_row(payment.credit, None)?;
+        let payee = core.accounts.row(credit);
+        core.check_parties(payment, None, Some(payee.party()))?;
+        let credits = payee.credits_after(payment.amount)?;
+        let overflow = OutcomeCode::AmountOverflow;
+        let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;
+        let writes = self.check_payee(core, block.time, payment, credit)?;
+        self.write_for_policies(core, block, writes);
+        core.accounts.row_mut(control).set_totals(totals);
+        Ok(core.accounts.row_mut(credit).credit(credits, block.late_position()))
+    }
 }
 
 /// Returns the money to the payer, whatever the account's status. The account cannot have been

@@ -160,7 +160,7 @@ impl UserChain {
     fn decide_head(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         proxy_number: u32,
         refund: &WaitingRefund,
         refuse_short: bool,
@@ -168,9 +168,12 @@ impl UserChain {
         let payment = &refund.payment;
         let hints = RowHints { debit: Some(proxy_number), credit: None };
         let checked = core.find_parties(payment, hints, &self.proxies, &core.accounts).and_then(
-            |(_, credit)| Ok((credit, core.accounts.row(credit).credits_after(payment.amount)?)),
+            |(_, credit)| {
+                let credits = core.accounts.row(credit).credits_after(payment.amount)?;
+                Ok((credit, credits, self.check_payee(core, block.time, payment, credit)?))
+            },
         );
-        let (credit, credits) = match checked {
+        let (credit, credits, writes) = match checked {
             Ok(checked) => checked,
             Err(refusal) => return Head::Refuse(refusal),
         };
@@ -186,6 +189,7 @@ impl UserChain {
         proxy.counters = counters;
         let previous_debit = std::mem::replace(&mut proxy.last, position);
         let previous_credit = core.accounts.row_mut(credit).credit(credits, position);
+        self.write_for_policies(core, block, writes);
         Head::Execute(moved(OutcomeCode::Committed, previous_debit, previous_credit))
     }
 

@@ -70,6 +70,13 @@ impl PaymentId {
         Self(self.0 & !LOW_BITS | ((self.0 & LOW_BITS) + STEP * number as u128) & LOW_BITS)
     }
 
+    /// The id of fee `number`, from 0, of the payment with this id. No leg of a split has it.
+    #[must_use]
+    pub const fn fee(self, number: u16) -> Self {
+        const FIRST_FEE: u16 = 1 << 10;
+        self.leg(FIRST_FEE.saturating_add(number))
+    }
+
     /// The bytes, most significant first.
     #[must_use]
     pub const fn to_be_bytes(self) -> [u8; 16] {

@@ -157,6 +157,9 @@ fn outcome_codes() {
         "123 refund_exceeds_payment",
         "124 refunded_total_differs",
         "130 no_headroom",
+        "140 policy_refused",
+        "141 approval_missing",
+        "142 fee_above_maximum",
     ];
     assert_eq!(codes, expected);
     for code in OutcomeCode::ALL {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::{Delivery, Message};
 use tributary_types::{
-    BlockHeight, ChainId, Encode as _, Hash, Link, PaymentKind, PaymentRecord, Receipt,
+    BlockHeight, ChainId, Encode as _, Hash, PaymentKind, PaymentRecord, Receipt,
 };
 
 use super::outcomes::Stage;
@@ -121,9 +121,10 @@ impl Messages {
 
     /// The stage of a late outcome.
     pub(super) fn stage_of(&self, record: &PaymentRecord, receipt: &Receipt) -> Stage {
-        if !record.parse().is_ok_and(|payment| payment.kind == PaymentKind::Transfer) {
-            let is_leg = matches!(receipt.link(), Some(Link::LegOf(_)));
-            return if is_leg { Stage::Leg } else { Stage::Decided };
+        match record.parse() {
+            Ok(payment) if receipt.is_added_leg(payment.id) => return Stage::Leg,
+            Ok(payment) if payment.kind == PaymentKind::Transfer => {}
+            _ => return Stage::Decided,
         }
         if !receipt.code.is_committed() {
             // Returned money is an entry of the payer's history, after the debit.

@@ -37,7 +37,7 @@ const STAGES: [(Stage, &str); 5] = [
 pub enum Stage {
     /// The payment is in the block's body.
     Submitted,
-    /// It is a further leg of a split.
+    /// It is a further leg of a split, a fee or a seizure.
     Leg,
     /// It was pending on this chain. A committed transfer moves nothing here, because it has arrived.
     Decided,
@@ -119,6 +119,8 @@ impl Outcome {
             Some("refund_of") => Link::RefundOf(link_id.parse()?).to_detail(),
             Some("capture_of") => Link::CaptureOf(link_id.parse()?).to_detail(),
             Some("leg_of") => Link::LegOf(link_id.parse()?).to_detail(),
+            Some("fee_of") => Link::FeeOf(link_id.parse()?).to_detail(),
+            Some("seized_by") => Link::SeizedBy(link_id.parse()?).to_detail(),
             _ => Amount::new(detail.amount().unwrap_or(0).cast_unsigned()),
         };
         let receipt = Receipt {
@@ -156,6 +158,8 @@ impl Outcome {
             Some(Link::RefundOf(id)) => Some(("refund_of", text::id(id))),
             Some(Link::CaptureOf(id)) => Some(("capture_of", text::id(id))),
             Some(Link::LegOf(id)) => Some(("leg_of", text::id(id))),
+            Some(Link::FeeOf(id)) => Some(("fee_of", text::id(id))),
+            Some(Link::SeizedBy(id)) => Some(("seized_by", text::id(id))),
             _ => None,
         };
         let has_detail = link.is_none() && !receipt.detail.is_zero();

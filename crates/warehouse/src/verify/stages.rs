@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, Encode as _, Link, PaymentId, PaymentKind, TimeMs};
+use tributary_types::{ChainId, Encode as _, PaymentId, PaymentKind, TimeMs};
 
 use super::report::Report;
 use crate::error::{Result, damaged};
@@ -93,10 +93,12 @@ impl Stages {
             Ok(payment) if !receipt.replay => payment,
             _ => return stage == Stage::Submitted,
         };
-        let is_leg = matches!(receipt.link(), Some(Link::LegOf(first)) if first != payment.id);
+        if receipt.is_added_leg(payment.id) {
+            return stage == Stage::Leg;
+        }
         let is_transfer = payment.kind == PaymentKind::Transfer;
         if !is_transfer && !matches!(payment.kind, PaymentKind::Refund | PaymentKind::Payout) {
-            return stage == if is_leg { Stage::Leg } else { Stage::Submitted };
+            return stage == Stage::Submitted;
         }
         let (key, code) = ((place.chain, record.to_bytes()), receipt.code);
         let (was_pending, is_paid) = (self.pending.contains_key(&key), code.is_committed());

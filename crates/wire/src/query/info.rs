@@ -4,6 +4,7 @@ use std::slice;
 
 use tributary_ledger::KeyScope;
 use tributary_ledger::clearing::ClearingQuery;
+use tributary_ledger::compliance::ComplianceQuery;
 use tributary_types::{AccountId, InstitutionId};
 
 use super::Query;
@@ -80,6 +81,12 @@ impl Query {
             | Self::Totals { merchant: account, .. }
             | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
             Self::AccountIds(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
+            Self::Compliance(query) => match (query.account(), query.home()) {
+                (_, Some(account)) => (OfAccount(account), HomeOf(account)),
+                (Some(account), None) => (OfAccount(account), Asked),
+                _ if matches!(query, ComplianceQuery::Orders { .. }) => (Concerned, Chains::All),
+                _ => (Concerned, Asked),
+            },
             Self::Signers(account) => (Concerned, HomeOf(*account)),
             Self::Inventory { institution, .. } => {
                 (Readers::OfInstitution(*institution), Chains::All)

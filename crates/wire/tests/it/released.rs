@@ -107,6 +107,14 @@ const LATER: &[(&str, &str, &str)] = &[
     ("Query", "ProveClearing", NEW_REQUEST),
     ("AnswerValue", "ClearingProof", NEW_REPLY),
     ("OutcomeCode", "no_headroom", "no read has it; a released submitter gets `limit_reached`"),
+    ("OutcomeCode", "policy_refused", "replaced in replies and reads; its proof is refused"),
+    ("OutcomeCode", "approval_missing", "no read has it; replaced in the replies to submissions"),
+    ("OutcomeCode", "fee_above_maximum", "no read has it; replaced in the replies to submissions"),
+    ("Action", "change_compliance", "only under rules 8; released programs are refused its proof"),
+    ("Action", "change_profile", "only under rules 8; released programs are refused its proof"),
+    ("Action", "enforce", "only under rules 8; released programs are refused its proof"),
+    ("Query", "Compliance", NEW_REQUEST),
+    ("AnswerValue", "Compliance", NEW_REPLY),
     ("NodeRequest", "SealedPages", "needs rules version 8"),
     ("NodeReply", "SealedPages", NEW_REPLY),
     ("Query", "MerchantProfile", "a new request: if it is refused, the merchant is read"),
@@ -348,12 +356,15 @@ fn a_new_outcome_goes_only_to_programs_that_know_it() {
 fn replies_to_submissions_lose_the_codes_after_the_second_release_and_nothing_else() {
     // The number of `no_headroom` is also in every other field.
     let today = |code: &OutcomeCode| Receipt::refused(*code, Amount::new(130));
-    let older = |code: &OutcomeCode| match code.first_rules() {
-        ..=7 => today(code),
-        _ => {
-            assert!(!tributary_ledger::is_remembered(*code), "reads can have {code} too");
-            Receipt::refused(OutcomeCode::LimitReached, Amount::ZERO)
-        }
+    let older = |code: &OutcomeCode| {
+        let known = match *code {
+            _ if code.first_rules() <= 7 => return today(code),
+            OutcomeCode::NoHeadroom => OutcomeCode::LimitReached,
+            OutcomeCode::PolicyRefused => OutcomeCode::DebitAccountFrozen,
+            _ => OutcomeCode::OwnerSignatureMissing,
+        };
+        assert_eq!(known.class(), code.class(), "{code}");
+        Receipt::refused(known, Amount::ZERO)
     };
     let replies = |receipts| {
         let (chain, height) = (ChainId::new(130), BlockHeight::new(130));
@@ -375,6 +386,33 @@ fn replies_to_submissions_lose_the_codes_after_the_second_release_and_nothing_el
             released::router_reply(outcomes),
         ];
         assert!(sent == replies(codes().map(older).collect()), "{count} receipts");
+    }
+}
+
+#[test]
+fn reads_lose_the_code_that_chains_remember_and_a_replay_keeps_its_position() {
+    let newer = OutcomeCode::ALL.iter().filter(|code| code.first_rules() > 7);
+    let remembered: Vec<_> = newer.filter(|it| tributary_ledger::is_remembered(**it)).collect();
+    assert_eq!(remembered, [&OutcomeCode::PolicyRefused], "reads can have the others too");
+    let position = tributary_types::Position::new(BlockHeight::new(7), 1).unwrap();
+    let time = tributary_types::TimeMs::new(9);
+    let reply = |receipt| {
+        let found = tributary_wire::query::PaymentFound { payment: None, receipt, position, time };
+        let (chain, height) = (ChainId::new(1), position.height());
+        let value = AnswerValue::Payment(Some(found));
+        encode(&RouterReply::Answer(Box::new(tributary_wire::query::Answer {
+            chain,
+            height,
+            time,
+            value,
+        })))
+    };
+    let (new, old) = (OutcomeCode::PolicyRefused, OutcomeCode::DebitAccountFrozen);
+    for (today, older) in [
+        (Receipt::refused(new, Amount::new(5)), Receipt::refused(old, Amount::ZERO)),
+        (Receipt::repeating(new, position), Receipt::repeating(old, position)),
+    ] {
+        assert_eq!(released::router_reply(reply(today)), reply(older));
     }
 }
 

@@ -71,6 +71,15 @@ impl<'a, E: Entry> Entries<'a, E> {
         Self(table, |root, tree| tree.encode(&mut root.terms))
     }
 
+    /// The same, but without a hash until it has had a row.
+    pub(super) fn once_used(table: &'a mut ExpiringTable<E>) -> Self {
+        Self(table, |root, tree| {
+            if tree.count > 0 {
+                tree.encode(&mut root.terms);
+            }
+        })
+    }
+
     /// The table whose tree is inside the hash of the shape.
     pub(super) fn in_shape(table: &'a mut ExpiringTable<E>) -> Self {
         Self(table, |root, tree| root.id_answers = tree)

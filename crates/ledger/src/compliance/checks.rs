@@ -1,0 +1,256 @@
+//! Applies the policies to a payment. It is the last check before that of headroom.
+//!
+//! ```text
+//! the payer's rules → the payee's → approvals → fees → (the payment is booked) → periods and fees are written
+//! ```
+//!
+//! A hold passes here as a payment, and its capture does not. A transfer passes on both its chains. A refund
+//! passes when it arrives, and its payee again when it has waited. Money that comes back is never tested.
+
+use std::slice::from_ref;
+
+use tributary_chain::policy::rule::{Facts, Tested};
+use tributary_chain::policy::ruling::Ruling;
+use tributary_chain::signers::{JointSignature, KeySignature, SIGNERS_MAX, Signers};
+use tributary_chain::terms::approval_message;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, AccountId, Amount, OutcomeCode, PublicKey, RuleId, TimeMs};
+
+use super::fees::DueFees;
+use super::profiles::Periods;
+use crate::execute::block::Block;
+use crate::execute::payment::PaymentContext;
+use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::user::UserChain;
+
+/// The accounts of a payment that are on this chain, and have passed all other checks.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Tests<'a> {
+    /// The payment, or all legs of a split.
+    pub(crate) legs: &'a [Payment],
+    /// Rows of the accounts table. That of an issuer is not tested.
+    pub(crate) payer: Option<u32>,
+    pub(crate) payee: Option<u32>,
+}
+
+/// What must be written once the payment is booked.
+#[derive(Debug, Default)]
+pub(crate) struct PolicyWrites {
+    periods: Vec<(AccountId, Periods)>,
+    fees: Option<DueFees>,
+}
+
+/// Nearly always there is nothing to write.
+pub(crate) type Checked = Result<Option<Box<PolicyWrites>>, Refusal>;
+
+impl<'a> Tests<'a> {
+    #[inline(always)]
+    pub(crate) const fn of(payment: &'a Payment, payer: Option<u32>, payee: Option<u32>) -> Self {
+        Self { legs: from_ref(payment), payer, payee }
+    }
+}
+
+impl UserChain {
+    /// Besides [`Core::check_headroom`] for fees, it changes nothing.
+    #[inline(always)]
+    pub(crate) fn check_policies(
+        &self,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        tests: Tests<'_>,
+    ) -> Checked {
+        if core.compliance.policies().is_empty() {
+            return Ok(None);
+        }
+        self.check_both_sides(core, block, context, tests)
+    }
+
+    /// For a transfer that arrives, and a refund that has waited.
+    #[inline]
+    pub(crate) fn check_payee(
+        &self,
+        core: &Core,
+        time: TimeMs,
+        payment: &Payment,
+        payee: u32,
+    ) -> Checked {
+        if core.compliance.policies().is_empty() {
+            return Ok(None);
+        }
+        let (ruling, periods) = self.rule_on(core, time, Tested::Payee, from_ref(payment), payee);
+        refuse(ruling.refusal, OutcomeCode::CreditAccountFrozen)?;
+        let periods = periods.map(|it| vec![(payment.credit, it)]);
+        Ok(periods.map(|periods| Box::new(PolicyWrites { periods, fees: None })))
+    }
+
+    #[inline(always)]
+    pub(crate) fn write_for_policies(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        writes: Option<Box<PolicyWrites>>,
+    ) {
+        if let Some(writes) = writes {
+            self.write(core, block, *writes);
+        }
+    }
+
+    #[inline(never)]
+    fn write(&mut self, core: &mut Core, block: &mut Block, writes: PolicyWrites) {
+        for (account, periods) in writes.periods {
+            core.compliance.change_row(account, |row| row.periods = Some(periods));
+        }
+        if let Some(fees) = writes.fees {
+            self.book_fees(core, block, &fees);
+        }
+    }
+
+    #[inline(never)]
+    fn check_both_sides(
+        &self,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        Tests { legs, payer, payee }: Tests<'_>,
+    ) -> Checked {
+        let payment = context.payment;
+        let payer = payer.filter(|_| payment.debit.is_user());
+        let (ruling, periods) = match payer {
+            Some(payer) => self.rule_on(core, block.time, Tested::Payer, legs, payer),
+            None => (core.rule_on_merchant(legs), None),
+        };
+        refuse(ruling.refusal, OutcomeCode::PolicyRefused)?;
+        let mut writes = None;
+        if let Some(payee) = payee.filter(|_| payment.credit.is_user()) {
+            // The receipt goes to the institution that has submitted the payment.
+            let is_own = context.institution == payment.credit.institution();
+            let checked = self.check_payee(core, block.time, payment, payee);
+            writes = checked.map_err(|it| if is_own { it } else { it.code.into() })?;
+        }
+        core.check_approvals(context, &ruling.approvals, block.time)?;
+        if let Some(payer) = payer.filter(|_| !ruling.fees.is_empty()) {
+            let fees = self.check_fees(core, block, context, (payer, legs), &ruling)?;
+            writes.get_or_insert_default().fees = Some(fees);
+        }
+        if let Some(periods) = periods {
+            writes.get_or_insert_default().periods.push((payment.debit, periods));
+        }
+        Ok(writes)
+    }
+
+    /// About the customer in this row. Also returns its new periods, if a rule needs them.
+    #[inline]
+    pub(super) fn rule_on(
+        &self,
+        core: &Core,
+        time: TimeMs,
+        tested: Tested,
+        legs: &[Payment],
+        number: u32,
+    ) -> (Ruling, Option<Periods>) {
+        let (account, amount) = (core.accounts.row(number), sum_of(legs));
+        let row = core.compliance.profiles.get(account.id.get());
+        let stored = row.and_then(|row| row.periods.as_ref());
+        let renewed = Periods::renewed(stored, account, time);
+        let periods = renewed.as_ref().or(stored).expect("missing periods are renewed");
+        let with_payment = |sum: Amount| Amount::new(sum.get().saturating_add(amount.get()));
+        let (today, month, balance) = if tested == Tested::Payee {
+            // A refused transfer comes back whatever the rules say, so its money keeps its room.
+            let own = account.credits.checked_sub(account.debits).unwrap_or_default();
+            let own = own.get().saturating_add(self.transfers.sum_of(account.id).get());
+            let balance = with_payment(Amount::new(own));
+            (periods.day.received(account), periods.month.received(account), balance)
+        } else {
+            let balance = core.unheld(number).checked_sub(amount).unwrap_or_default();
+            (periods.day.paid(account), periods.month.paid(account), balance)
+        };
+        let (level, tags) = row.map_or((0, &[][..]), |row| (row.profile.level, &row.profile.tags));
+        let (today, month) = (with_payment(today), with_payment(month));
+        let facts = Facts { tested, legs, amount, level, tags, today, month, balance };
+        let can_receive = |merchant| self.fee_proxy(core, &legs[0], merchant).is_some();
+        let ruling = Ruling::of(core.compliance.policies(), &facts, &can_receive);
+        let renewed = renewed.filter(|_| ruling.needs_totals);
+        (ruling, renewed)
+    }
+}
+
+impl Core {
+    /// For a payment on the HF chain.
+    #[inline]
+    pub(crate) fn check_merchant_policies(
+        &self,
+        context: &PaymentContext<'_>,
+        time: TimeMs,
+    ) -> Result<(), Refusal> {
+        if self.compliance.policies().is_empty() {
+            return Ok(());
+        }
+        let ruling = self.rule_on_merchant(from_ref(context.payment));
+        refuse(ruling.refusal, OutcomeCode::PolicyRefused)?;
+        self.check_approvals(context, &ruling.approvals, time)
+    }
+
+    /// Empty unless a merchant pays.
+    pub(super) fn rule_on_merchant(&self, legs: &[Payment]) -> Ruling {
+        if legs[0].debit.class() != AccountClass::Hf {
+            return Ruling::default();
+        }
+        let (tested, amount, none) = (Tested::Merchant, sum_of(legs), Amount::ZERO);
+        let facts = Facts {
+            tested,
+            legs,
+            amount,
+            level: 0,
+            tags: &[],
+            today: none,
+            month: none,
+            balance: none,
+        };
+        Ruling::of(self.compliance.policies(), &facts, &|_| false)
+    }
+
+    #[inline]
+    fn check_approvals(
+        &self,
+        context: &PaymentContext<'_>,
+        needed: &[(RuleId, Signers)],
+        time: TimeMs,
+    ) -> Result<(), Refusal> {
+        if needed.is_empty() {
+            return Ok(());
+        }
+        let approvers = self.approvers(context, time);
+        let is_met = |signers: &Signers| {
+            signers.keys.iter().filter(|key| approvers.contains(key)).count()
+                >= signers.threshold.into()
+        };
+        let unmet = needed.iter().find(|(_, signers)| !is_met(signers));
+        refuse(unmet.map(|(rule, _)| *rule), OutcomeCode::ApprovalMissing)
+    }
+
+    /// The keys whose approval holds now.
+    fn approvers(&self, context: &PaymentContext<'_>, time: TimeMs) -> Vec<PublicKey> {
+        let Some((terms, kept_until)) = context.terms else { return Vec::new() };
+        let is_usable = |it: &&JointSignature| {
+            it.signatures.len() <= SIGNERS_MAX
+                && self.can_pay_once(context.payment, it.expires, *kept_until, time)
+        };
+        let Some(approval) = terms.approval.as_deref().filter(is_usable) else { return Vec::new() };
+        let (cluster, sender) = (&self.rules.cluster, context.institution);
+        let message = approval_message(cluster, sender, context.record, terms, approval.expires);
+        let holds = |it: &&KeySignature| it.key.verifies(&message, &it.signature);
+        approval.signatures.iter().filter(holds).map(|it| it.key).collect()
+    }
+}
+
+#[inline]
+pub(super) fn sum_of(legs: &[Payment]) -> Amount {
+    Amount::new(legs.iter().fold(0, |sum: u128, leg| sum.saturating_add(leg.amount.get())))
+}
+
+#[inline]
+fn refuse(rule: Option<RuleId>, code: OutcomeCode) -> Result<(), Refusal> {
+    rule.map_or(Ok(()), |rule| Err(Refusal { code, detail: rule.to_detail() }))
+}
