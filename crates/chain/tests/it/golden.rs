@@ -304,7 +304,9 @@ fn every_variant_has_golden_bytes() {
         let error = decode_exact::<T>(&[count + 1]).unwrap_err().to_string();
         assert!(error.starts_with(&format!("{} is not a valid", count + 1)), "{error}");
     }
-    check(&sample::actions());
+    let mut actions = [sample::actions(), sample::compliance_actions()].concat();
+    actions.dedup_by_key(|action| action.to_bytes()[0]);
+    check(&actions);
     check(&sample::registry_changes());
     check(&sample::messages());
     check(&signed_pairs());

@@ -5,8 +5,12 @@ use tributary_chain::channel::{ChannelLeaf, DELIVERY_MESSAGES_MAX, channels_root
 use tributary_chain::clearing::{
     AgentOrder, AgentStep, Backing, ClearingChange, Wire, WirePurpose,
 };
+use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::message::MerchantNotice;
 use tributary_chain::operation::{AccountStatus, FloatPolicy, OpenAccount, OpenMerchant};
+use tributary_chain::policy::release::Release;
+use tributary_chain::policy::rule::Rule;
+use tributary_chain::policy::{PolicyId, PolicyVersion};
 use tributary_chain::{
     Action, Batch, Body, Certificate, ClockReport, Delivery, DenseTree, Header, Message, Operation,
     Outbox, ValidatorSet,
@@ -82,9 +86,7 @@ impl World {
 
     /// As [`World::user_chain`], but another institution has the merchants, and cover is enforced.
     pub fn with_cover(accounts: usize, merchants: usize) -> Self {
-        let (mut hf, mut users) =
-            (Self::empty(HF_CHAIN, NEVER_MS), USER_CHAINS.map(|it| Self::empty(it, NEVER_MS)));
-        let asset = hf.ledger.registry().asset(ASSET).expect("registered").clone();
+        let asset = genesis(NEVER_MS).assets.swap_remove(0);
         let purpose = WirePurpose::AddCover(Amount::new(1_000_000_000));
         let step = AgentStep::Confirm(Wire {
             key: "1".parse().expect("a key"),
@@ -92,14 +94,37 @@ impl World {
             purpose,
             is_lost: false,
         });
-        for action in [
+        let mut world = Self::after_orders([
             Action::ChangeClearing(Box::new(ClearingChange::SetBacking((
                 asset.clone(),
                 Backing::Agent(BANK),
             )))),
             Action::ChangeClearing(Box::new(ClearingChange::Enforce(asset))),
             Action::Clear(Box::new(AgentOrder { asset: ASSET, step })),
-        ] {
+        ]);
+        world.open_merchants_by_notice(OTHER_BANK, merchants);
+        world.open_users(accounts);
+        world
+    }
+
+    /// As [`World::user_chain`], with a policy of the cluster.
+    pub fn with_policy(accounts: usize, merchants: usize, rules: Vec<Rule>) -> Self {
+        let policy = PolicyId { owner: None, name: name('p', 1) };
+        let release = Release { version: Some(1), ..Release::withdrawal(policy) };
+        let table = PolicyVersion { policy, version: 1, rules };
+        let changes = [ComplianceChange::Publish(table), ComplianceChange::Release(release)];
+        let mut world =
+            Self::after_orders(changes.map(|it| Action::ChangeCompliance(Box::new(it))));
+        world.open_merchants_by_notice(BANK, merchants);
+        world.open_users(accounts);
+        world
+    }
+
+    /// The measured user chain, once it has heard of these actions on the HF chain.
+    fn after_orders(actions: impl IntoIterator<Item = Action>) -> Self {
+        let (mut hf, mut users) =
+            (Self::empty(HF_CHAIN, NEVER_MS), USER_CHAINS.map(|it| Self::empty(it, NEVER_MS)));
+        for action in actions {
             let (operation, reports) = (
                 Operation { id: hf.id(), action },
                 users.iter().map(|it| it.delivery_to(&hf)).collect(),
@@ -113,9 +138,7 @@ impl World {
                 user.receive_from_hf();
             }
         }
-        let [mut world, ..] = users;
-        world.open_merchants_by_notice(OTHER_BANK, merchants);
-        world.open_users(accounts);
+        let [world, ..] = users;
         world
     }
 

@@ -6,11 +6,12 @@
 use std::error::Error;
 use std::hint::black_box;
 
+use tributary_chain::policy::rule::{Conditions, Consequence, Rule, Tested};
 use tributary_chain::{Body, DenseTree};
 use tributary_types::codec::{Encode as _, decode_exact};
-use tributary_types::{Domain, Hash};
+use tributary_types::{Amount, Domain, Hash, PaymentKind};
 
-use crate::fixture::{World, assert_committed};
+use crate::fixture::{ASSET, World, assert_committed};
 use crate::terms;
 
 const ACCOUNTS: usize = 4_096;
@@ -21,9 +22,10 @@ const LEAVES: u32 = 16_384;
 const LEAF_STEP: usize = 8;
 
 /// The cases, by name.
-const CASES: [(&str, fn()); 7] = [
+const CASES: [(&str, fn()); 8] = [
     ("execute", execute),
     ("cleared", cleared),
+    ("policies", policies),
     ("keyed", keyed),
     ("state", state),
     ("known-ids", known_ids),
@@ -71,6 +73,24 @@ fn cleared() {
     let body = world.uniform_payments(PAYMENTS);
     counted(&mut || {
         assert_committed(&world.run(&body));
+    });
+}
+
+/// The same as `execute` under ten rules, one of them a daily limit. Every payer has paid on that day before.
+fn policies() {
+    let mut world = World::with_policy(ACCOUNTS, MERCHANTS, ten_rules());
+    let mut payers = world.users.clone().into_iter();
+    let first = world.payments(ACCOUNTS, |world| {
+        (PaymentKind::Payment, payers.next().expect("one for each"), world.merchants[0])
+    });
+    assert_committed(&world.run(&first));
+    let next = world.uniform_payments(0);
+    world.run(&next);
+    let body = world.uniform_payments(PAYMENTS);
+    counted(&mut || {
+        let executed = world.run(&body);
+        assert_committed(&executed);
+        assert!(!executed.header.has_state_root());
     });
 }
 
@@ -123,4 +143,31 @@ fn decode() {
     counted(&mut || {
         assert!(black_box(decode_exact::<Body>(&bytes)).is_ok());
     });
+}
+
+/// Those of a wallet scheme. None refuses the measured payments.
+fn ten_rules() -> Vec<Rule> {
+    let (large, tag) =
+        (Some(Amount::new(1 << 40)), |name: &str| vec![name.parse().expect("a tag")]);
+    let any = Conditions { asset: Some(ASSET), ..Conditions::default() };
+    let level = |it| Conditions { level_min: it, level_max: Some(it), ..any.clone() };
+    let conditions = [
+        Conditions { today_above: large, ..level(0) },
+        Conditions { today_above: large, ..level(1) },
+        Conditions { month_above: large, ..level(0) },
+        Conditions { month_above: large, ..level(1) },
+        Conditions { amount_above: large, ..level(0) },
+        Conditions { amount_above: large, ..any.clone() },
+        Conditions { balance_below: Some(Amount::new(1)), ..any.clone() },
+        Conditions { tags: tag("minor"), ..any.clone() },
+        Conditions { kinds: [PaymentKind::Redeem].into_iter().collect(), ..level(0) },
+        Conditions { between_institutions: Some(true), ..level(0) },
+    ];
+    let rule = |(number, when): (u8, _)| Rule {
+        name: number.to_string().parse().expect("a name"),
+        tests: Tested::Payer,
+        when,
+        then: Consequence::Refuse,
+    };
+    (0..).zip(conditions).map(rule).collect()
 }

@@ -83,7 +83,7 @@ fn every_code_has_its_cause() {
     codes_of_place(&mut scene);
     codes_of_operations(&mut scene);
     codes_of_limits(&mut scene);
-    // The modules `terms` and `shape::clearing` have the causes of the other codes.
+    // The modules `terms`, `shape::clearing` and `shape::compliance` have the causes of the other codes.
     let plain = OutcomeCode::ALL.iter().filter(|code| code.is_of_first_release());
     let missing: Vec<_> = plain.filter(|code| !scene.seen.contains(code)).collect();
     assert!(missing.is_empty(), "no test for {missing:?}");

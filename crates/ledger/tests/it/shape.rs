@@ -2,6 +2,7 @@
 
 mod charter;
 mod clearing;
+mod compliance;
 mod engine;
 mod epochs;
 mod ids;
