@@ -140,3 +140,13 @@ fn an_approval_needs_enough_signers_of_every_rule_and_pays_once() {
         (ApprovalMissing, 799)
     );
 }
+
+#[test]
+fn a_small_leg_does_not_choose_the_fee_of_a_split() {
+    let mut it = Wallets::new();
+    let within = Conditions { between_institutions: Some(false), ..pounds() };
+    it.enact(of_cluster("fees"), vec![Rule { when: within, ..fee(it.shop, 1) }, fee(it.shop, 20)]);
+    let leg = tributary_chain::terms::Leg { merchant: it.cafe, amount: amount(499) };
+    assert_eq!(it.pay_with(it.ann, it.shop, 1, &terms(Purpose::Split(vec![leg]))).code, Committed);
+    assert_eq!((it.has(it.ann), it.ann_pays(100), it.has(it.ann)), (475, Committed, 373));
+}

@@ -110,6 +110,16 @@ fn the_highest_balance_holds_for_issues_arrivals_and_money_that_may_come_back() 
     let returned = it.world.last[&ONE].outcomes.late[0].1;
     assert_eq!((returned.code, rule_in(returned)), (CreditAccountFrozen, None));
     assert_eq!((it.has(ann), it.has(ben)), (1_100, 1_000));
+    it.enact(
+        of_bank("income"),
+        vec![refusing(Tested::Payee, Conditions { today_above: some(30), ..pounds() })],
+    );
+    assert_eq!(
+        [it.ann_pays(500), it.pay(issuer, ann, 10), it.pay(ann, ben, 200)],
+        [Committed, Committed, InTransit]
+    );
+    it.world.relay();
+    assert_eq!([21, 20].map(|minor| it.pay(issuer, ann, minor)), [CreditAccountFrozen, Committed]);
     it.finish();
 }
 
@@ -173,4 +183,20 @@ fn only_the_sponsor_sets_a_level_and_tags_have_a_limit() {
     assert_eq!(it.set_profile(account, Some(3), &["i"]), Malformed);
     let profile = it.read(Viewer::Auditor, account).unwrap().profile;
     assert_eq!((profile.level, profile.tags.len()), (2, 8));
+}
+
+#[test]
+fn a_refund_that_proves_no_payment_is_tested_as_a_payout() {
+    let payouts = Conditions { kinds: [PaymentKind::Payout].into_iter().collect(), ..pounds() };
+    for (tested, code) in [(Tested::Merchant, PolicyRefused), (Tested::Payee, CreditAccountFrozen)]
+    {
+        let mut it = Wallets::under(vec![refusing(tested, payouts.clone())]);
+        assert_eq!(it.ann_pays(100), Committed);
+        let proved = refund_of_last(&it.world, ONE);
+        it.world.settle();
+        assert_eq!(it.pay(it.shop, it.ann, 30), code);
+        assert_eq!(it.pay_with(it.shop, it.ann, 30, &proved).code, AwaitingFunds);
+        it.finish();
+        assert_eq!(it.has(it.ann), 930);
+    }
 }

@@ -134,11 +134,20 @@ fn a_seizure_runs_once_on_any_chain_and_spares_holds_and_the_blocks_of_others() 
     assert_eq!(it.order("1", ann, BlockAmount(amount(550))), Committed);
     assert_eq!(it.pay_with(ann, it.shop, 51, &None).detail(), Detail::Available(amount(50)));
     assert_eq!(it.seize("2", ann, 601), InsufficientFunds);
+    assert_eq!(it.world.last[&ONE].outcomes.receipts[0].detail, Amount::ZERO);
+    assert_eq!(
+        [it.order("police/2", ann, Block), it.seize("2", ann, 1)],
+        [Committed, InsufficientFunds]
+    );
+    assert_eq!(it.order("police/3", ann, Lift(name("police/2"))), Committed);
     it.world.set_account(ONE, ann, AccountStatus::Frozen);
     let seizure = it.signed("2", ann, Seize { amount: amount(400), to: seized }, &[2, 3]);
     assert_eq!(it.submit(&seizure), Committed);
     assert!(matches!(it.world.last[&ONE].outcomes.late[0].1.link(), Some(Link::SeizedBy(_))));
+    let original = outcome_proof(&it.world, ONE, 1).unwrap().into_payment().unwrap();
+    let refund = Purpose::Refund(Box::new(RefundTerms { refunded_before: None, original }));
     it.world.set_account(ONE, ann, AccountStatus::Open);
+    assert_eq!(it.pay_with(seized, ann, 1, &terms(refund)).code, NotRefundable);
     assert_eq!(it.submit(&seizure), Committed);
     it.world.move_slots(slots(0, 0, THREE));
     assert_eq!((it.submit(&seizure), it.has(ann)), (Committed, 600));
