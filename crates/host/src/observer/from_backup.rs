@@ -83,14 +83,18 @@ impl Prepared {
         }
     }
 
-    /// Replaces the database at `place`. `epochs` are confirmed.
-    pub fn take(self, epochs: &Epochs, place: &Path) -> Result<(), ObserverError> {
+    /// `epochs` are confirmed.
+    pub fn check(&self, epochs: &Epochs) -> Result<(), ObserverError> {
         self.contents.check(epochs).map_err(|reason| {
             at(&self.folder)(format!(
                 "{reason}. Run `tributary backup restore-observer` with a backup of the present \
                  history, or delete this folder"
             ))
-        })?;
+        })
+    }
+
+    /// Replaces the database at `place`.
+    pub fn take(self, place: &Path) -> Result<(), ObserverError> {
         remove_if_present(place)?;
         tributary_files::rename(&self.folder.join(DATABASE), place).map_err(at(place))?;
         tracing::info!("the observer begins with the states and blocks from the backup");

@@ -116,6 +116,7 @@ impl History {
         prepared: Option<Prepared>,
     ) -> Result<Self, ObserverError> {
         let epochs = shared.restores.verified();
+        prepared.iter().try_for_each(|prepared| prepared.check(&epochs))?;
         let own = folder.join(epochs.present().map_or("first".to_owned(), |id| id.to_string()));
         let is_new = prepared.is_some() || !own.try_exists().map_err(at(&own))?;
         tributary_files::create_directory(folder).map_err(at(folder))?;
@@ -125,7 +126,7 @@ impl History {
             Alarm::set_all_aside(&shared.data_dir)?;
         }
         let caught_up = take_caught_up(folder)?.filter(|_| !is_new).unwrap_or_default();
-        prepared.map(|prepared| prepared.take(&epochs, &own)).transpose()?;
+        prepared.map(|prepared| prepared.take(&own)).transpose()?;
         let database = Database::open(&own, DatabaseLimits::default())?;
         others.iter().try_for_each(|path| std::fs::remove_dir_all(path).map_err(at(path)))?;
         let (stop, settings) = (Arc::default(), shared.packs.as_ref());
