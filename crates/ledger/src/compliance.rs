@@ -54,6 +54,8 @@ pub(crate) struct Compliance {
     pub(crate) versions: AppendLog<PublishedVersion>,
     pub(crate) releases: AppendLog<AppliedRelease>,
     pub(crate) profiles: ExpiringTable<ProfileRow>,
+    /// For each row of the accounts, the probable row of its profile. Execution does not depend on it.
+    pub(crate) profile_hints: Vec<u32>,
     pub(crate) orders: ExpiringTable<ExecutedOrder>,
     /// Derived from the orders.
     pub(crate) restrictions: Restrictions,
@@ -98,9 +100,10 @@ canonical!(AppliedRelease { release: Release, since: Position, time: TimeMs });
 
 impl Default for Compliance {
     fn default() -> Self {
-        let (versions, releases, profiles, orders, restrictions) = Default::default();
+        let (versions, releases, profiles, profile_hints, orders, restrictions) =
+            Default::default();
         let in_force = Hashed::new(InForce::default());
-        Self { in_force, versions, releases, profiles, orders, restrictions }
+        Self { in_force, versions, releases, profiles, profile_hints, orders, restrictions }
     }
 }
 

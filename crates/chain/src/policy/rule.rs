@@ -191,32 +191,39 @@ impl Conditions {
         self.today_above.is_some() || self.month_above.is_some()
     }
 
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn hold_for(&self, facts: &Facts<'_>) -> bool {
+        let exceeds =
+            |value: &Amount, limit: &Option<Amount>| limit.as_ref().is_none_or(|it| value > it);
+        facts.level >= self.level_min
+            && self.level_max.is_none_or(|most| facts.level <= most)
+            && exceeds(&facts.amount, &self.amount_above)
+            && exceeds(&facts.today, &self.today_above)
+            && exceeds(&facts.month, &self.month_above)
+            && self.kinds.has(facts.legs[0].kind)
+            && exceeds(&facts.balance, &self.balance_above)
+            && self.balance_below.is_none_or(|least| facts.balance < least)
+            && self.others_hold_for(facts)
+    }
+
+    /// Most rules have ended at a limit before these.
+    #[inline(never)]
+    fn others_hold_for(&self, facts: &Facts<'_>) -> bool {
         let first = &facts.legs[0];
-        let exceeds = |value: Amount, limit: Option<Amount>| limit.is_none_or(|it| value > it);
         let lists = |listed: &[InstitutionId], account: AccountId| {
             listed.is_empty() || listed.contains(&account.institution())
         };
         let fits_payee = |leg: &Payment| {
-            lists(&self.payee_institutions, leg.credit)
-                && self.between_institutions != Some(leg.debit.has_sponsor_of(leg.credit))
+            self.between_institutions != Some(leg.debit.has_sponsor_of(leg.credit))
+                && lists(&self.payee_institutions, leg.credit)
         };
-        exceeds(facts.amount, self.amount_above)
-            && facts.level >= self.level_min
-            && self.level_max.is_none_or(|most| facts.level <= most)
-            && exceeds(facts.today, self.today_above)
-            && exceeds(facts.month, self.month_above)
-            && self.kinds.has(first.kind)
+        self.tags.iter().all(|tag| facts.tags.contains(tag))
             && self.asset.is_none_or(|asset| asset == first.asset)
             && self.amount_at_most.is_none_or(|most| facts.amount <= most)
-            && exceeds(facts.balance, self.balance_above)
-            && self.balance_below.is_none_or(|least| facts.balance < least)
-            && self.tags.iter().all(|tag| facts.tags.contains(tag))
+            && facts.legs.iter().any(fits_payee)
             && !self.without_tags.iter().any(|tag| facts.tags.contains(tag))
             && lists(&self.payer_institutions, first.debit)
-            && facts.legs.iter().any(fits_payee)
     }
 
     fn validate(&self) -> Result<(), RuleError> {
@@ -240,6 +247,15 @@ impl Conditions {
         } else {
             Ok(())
         }
+    }
+}
+
+impl Facts<'_> {
+    /// The tested one.
+    #[inline]
+    #[must_use]
+    pub fn account(&self) -> AccountId {
+        if self.tested == Tested::Payee { self.legs[0].credit } else { self.legs[0].debit }
     }
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tributary_types::{AccountId, Amount, InstitutionId, RuleId};
 
 use super::release::ReleasedPolicy;
-use super::rule::{Consequence, Facts, Tested};
+use super::rule::{Consequence, Facts};
 use crate::signers::Signers;
 
 /// The cluster's, and that of the payer's institution.
@@ -35,16 +35,25 @@ pub struct Fee {
 
 impl Ruling {
     /// `policies` ascend by their ids. A fee is not taken if `can_receive` denies its merchant.
+    #[inline]
     #[must_use]
     pub fn of(
         policies: &[ReleasedPolicy],
         facts: &Facts<'_>,
         can_receive: &dyn Fn(AccountId) -> bool,
     ) -> Self {
-        let (mut ruling, mut fees) = Self::of_rules(policies, facts);
-        if fees == [None; FEES_MAX] {
-            return ruling;
+        match needs_totals_if_none_applies(policies, facts) {
+            Some(needs_totals) => Self { needs_totals, ..Self::default() },
+            None => Self::with_consequences(policies, facts, can_receive),
         }
+    }
+
+    fn with_consequences(
+        policies: &[ReleasedPolicy],
+        facts: &Facts<'_>,
+        can_receive: &dyn Fn(AccountId) -> bool,
+    ) -> Self {
+        let (mut ruling, mut fees) = Self::of_rules(policies, facts);
         // Otherwise a small leg could choose the rate for the whole split.
         for leg in facts.legs.iter().filter(|_| facts.legs.len() > 1) {
             let (_, of_leg) = Self::of_rules(policies, &Facts { legs: from_ref(leg), ..*facts });
@@ -74,13 +83,11 @@ impl Ruling {
     }
 
     /// Without fees. They are returned beside it: the cluster's, and the institution's.
-    #[inline]
     fn of_rules(policies: &[ReleasedPolicy], facts: &Facts<'_>) -> (Self, [Option<Fee>; FEES_MAX]) {
-        let first = &facts.legs[0];
-        let account = if facts.tested == Tested::Payee { first.credit } else { first.debit };
+        let (account, asset) = (facts.account(), facts.legs[0].asset);
         let (mut ruling, mut fees) = (Self::default(), [None; FEES_MAX]);
         for released in binding(policies, account.institution()) {
-            let Some(table) = released.table_for(account, first.asset) else { continue };
+            let Some(table) = released.table_for(account, asset) else { continue };
             for (place, rule) in table.rules.iter().enumerate() {
                 if rule.tests != facts.tested {
                     continue;
@@ -106,6 +113,22 @@ impl Ruling {
         }
         (ruling, fees)
     }
+}
+
+/// The short way, which most payments take. `None` if a rule applies.
+#[inline(never)]
+fn needs_totals_if_none_applies(policies: &[ReleasedPolicy], facts: &Facts<'_>) -> Option<bool> {
+    let (account, asset, mut needs_totals) = (facts.account(), facts.legs[0].asset, false);
+    for released in binding(policies, account.institution()) {
+        let Some(table) = released.table_for(account, asset) else { continue };
+        for rule in table.rules.iter().filter(|rule| rule.tests == facts.tested) {
+            needs_totals = needs_totals || rule.when.has_totals();
+            if rule.when.hold_for(facts) {
+                return None;
+            }
+        }
+    }
+    Some(needs_totals)
 }
 
 /// Of policies that ascend by their ids, those of the cluster and of this institution.

@@ -73,6 +73,11 @@ impl<E: Entry> ExpiringTable<E> {
         self.rows[*self.indexes.by_key.get(&key)? as usize].as_ref()
     }
 
+    /// The row of an entry. It keeps it until it is removed.
+    pub(crate) fn find(&self, key: E::Key) -> Option<u32> {
+        self.indexes.by_key.get(&key).copied()
+    }
+
     pub(crate) fn get_mut(&mut self, key: E::Key) -> Option<&mut E> {
         self.row_mut(*self.indexes.by_key.get(&key)?).as_mut()
     }

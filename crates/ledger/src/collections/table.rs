@@ -123,6 +123,7 @@ impl<R: Booked> Table<R> {
     }
 
     /// A row, for changes.
+    #[inline(always)]
     pub(crate) fn row_mut(&mut self, number: u32) -> &mut R {
         if self.untouched_sums.is_some() {
             self.take_from_sums(number);

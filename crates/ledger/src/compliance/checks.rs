@@ -14,9 +14,7 @@ use tributary_chain::policy::ruling::Ruling;
 use tributary_chain::signers::{JointSignature, KeySignature, SIGNERS_MAX, Signers};
 use tributary_chain::terms::{Purpose, Terms, approval_message};
 use tributary_types::payment::Payment;
-use tributary_types::{
-    AccountClass, AccountId, Amount, OutcomeCode, PaymentKind, PublicKey, RuleId, TimeMs,
-};
+use tributary_types::{AccountClass, Amount, OutcomeCode, PaymentKind, PublicKey, RuleId, TimeMs};
 
 use super::fees::DueFees;
 use super::profiles::Periods;
@@ -39,7 +37,8 @@ pub(crate) struct Tests<'a> {
 /// What must be written once the payment is booked.
 #[derive(Debug, Default)]
 pub(crate) struct PolicyWrites {
-    periods: Vec<(AccountId, Periods)>,
+    /// By the row of the account.
+    periods: Vec<(u32, Periods)>,
     fees: Option<DueFees>,
 }
 
@@ -100,7 +99,7 @@ impl UserChain {
         }
         let (ruling, periods) = self.rule_on(core, time, Tested::Payee, from_ref(payment), payee);
         refuse(ruling.refusal, OutcomeCode::CreditAccountFrozen)?;
-        let periods = periods.map(|it| vec![(payment.credit, it)]);
+        let periods = periods.map(|it| vec![(payee, it)]);
         Ok(periods.map(|periods| Box::new(PolicyWrites { periods, fees: None })))
     }
 
@@ -118,8 +117,10 @@ impl UserChain {
 
     #[inline(never)]
     fn write(&mut self, core: &mut Core, block: &mut Block, writes: PolicyWrites) {
-        for (account, periods) in writes.periods {
+        for (number, periods) in writes.periods {
+            let account = core.accounts.row(number).id;
             core.compliance.change_row(account, |row| row.periods = Some(periods));
+            core.compliance.keep_hint(number, account);
         }
         if let Some(fees) = writes.fees {
             self.book_fees(core, block, &fees);
@@ -156,14 +157,14 @@ impl UserChain {
             let fees = self.check_fees(core, block, context, (payer, legs), &ruling)?;
             writes.get_or_insert_default().fees = Some(fees);
         }
-        if let Some(periods) = periods {
-            writes.get_or_insert_default().periods.push((payment.debit, periods));
+        if let Some(renewed) = payer.zip(periods) {
+            writes.get_or_insert_default().periods.push(renewed);
         }
         Ok(writes)
     }
 
     /// About the customer in this row. Also returns its new periods, if a rule needs them.
-    #[inline]
+    #[inline(always)]
     pub(super) fn rule_on(
         &self,
         core: &Core,
@@ -173,7 +174,7 @@ impl UserChain {
         number: u32,
     ) -> (Ruling, Option<Periods>) {
         let (account, amount) = (core.accounts.row(number), sum_of(legs));
-        let row = core.compliance.profiles.get(account.id.get());
+        let row = core.compliance.profile_of(number, account.id);
         let stored = row.and_then(|row| row.periods.as_ref());
         let renewed = Periods::renewed(stored, account, time);
         let periods = renewed.as_ref().or(stored).expect("missing periods are renewed");
@@ -233,16 +234,23 @@ impl Core {
         Ruling::of(self.compliance.policies(), &facts, &|_| false)
     }
 
-    #[inline]
+    #[inline(always)]
     fn check_approvals(
         &self,
         context: &PaymentContext<'_>,
         needed: &[(RuleId, Signers)],
         time: TimeMs,
     ) -> Result<(), Refusal> {
-        if needed.is_empty() {
-            return Ok(());
-        }
+        if needed.is_empty() { Ok(()) } else { self.count_approvers(context, needed, time) }
+    }
+
+    #[inline(never)]
+    fn count_approvers(
+        &self,
+        context: &PaymentContext<'_>,
+        needed: &[(RuleId, Signers)],
+        time: TimeMs,
+    ) -> Result<(), Refusal> {
         let approvers = self.approvers(context, time);
         let is_met = |signers: &Signers| {
             signers.keys.iter().filter(|key| approvers.contains(key)).count()

@@ -76,6 +76,29 @@ impl Periods {
 }
 
 impl Compliance {
+    /// The row of the account that has this number in the accounts table.
+    #[inline]
+    pub(super) fn profile_of(&self, number: u32, account: AccountId) -> Option<&ProfileRow> {
+        self.hinted(number, account).or_else(|| self.profiles.get(account.get()))
+    }
+
+    /// Lets [`Compliance::profile_of`] find the row without a search from now on.
+    #[inline]
+    pub(super) fn keep_hint(&mut self, number: u32, account: AccountId) {
+        if self.hinted(number, account).is_none()
+            && let Some(row) = self.profiles.find(account.get())
+        {
+            self.profile_hints.resize(self.profile_hints.len().max(number as usize + 1), u32::MAX);
+            self.profile_hints[number as usize] = row;
+        }
+    }
+
+    #[inline(always)]
+    fn hinted(&self, number: u32, account: AccountId) -> Option<&ProfileRow> {
+        let row = self.profiles.rows().get(*self.profile_hints.get(number as usize)? as usize)?;
+        row.as_ref().filter(|row| row.account == account)
+    }
+
     /// A hold counts towards the limits from now on. Its void or expiry gives no room back.
     #[inline]
     pub(crate) fn count_hold(&mut self, payer: AccountId, amount: Amount) {

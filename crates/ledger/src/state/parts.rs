@@ -123,7 +123,15 @@ impl Core {
             acts,
             tallies: Tallies { rows: tallies, reporting, hints: _, postponed: _ },
             compliance:
-                Compliance { in_force, versions, releases, profiles, orders, restrictions: _ },
+                Compliance {
+                    in_force,
+                    versions,
+                    releases,
+                    profiles,
+                    profile_hints: _,
+                    orders,
+                    restrictions: _,
+                },
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;

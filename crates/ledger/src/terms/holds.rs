@@ -199,18 +199,23 @@ impl Core {
     ///
     /// # Errors
     /// `insufficient_funds` with the available amount; `amount_overflow`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn debits_after(&self, payer: u32, amount: Amount) -> Result<Amount, Refusal> {
-        let (account, restrictions) = (self.accounts.row(payer), &self.compliance.restrictions);
-        if self.terms.holds.payers.has_holds(payer)
-            || !restrictions.are_none() && restrictions.of(account.id).is_some()
-        {
-            let available = restrictions.unblocked(account.id, self.unheld(payer));
-            if available < amount {
-                return Err(Refusal::insufficient(available));
-            }
+        if self.terms.holds.payers.has_holds(payer) || !self.compliance.restrictions.are_none() {
+            self.check_available(payer, amount)?;
         }
-        account.debits_after(amount)
+        self.accounts.row(payer).debits_after(amount)
+    }
+
+    #[inline(never)]
+    fn check_available(&self, payer: u32, amount: Amount) -> Result<(), Refusal> {
+        let id = self.accounts.row(payer).id;
+        let available = self.compliance.restrictions.unblocked(id, self.unheld(payer));
+        if available < amount && id.is_user() {
+            Err(Refusal::insufficient(available))
+        } else {
+            Ok(())
+        }
     }
 
     /// A customer's balance without its held money.

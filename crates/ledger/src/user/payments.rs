@@ -31,7 +31,10 @@ impl UserChain {
         context.check_authority(core)?;
         context.check_amount(core)?;
         match movement {
-            UserMovement::UserToProxy => self.pay_merchant(core, block, context),
+            UserMovement::UserToProxy if core.compliance.policies().is_empty() => {
+                self.pay_merchant::<false>(core, block, context)
+            }
+            UserMovement::UserToProxy => self.pay_merchant::<true>(core, block, context),
             UserMovement::ProxyToUser => self.pay_back(core, block, context),
             UserMovement::UserToUser => {
                 let payee_chain = user_chain_of(context.payment.credit, &core.rules.routes);
@@ -49,8 +52,9 @@ impl UserChain {
         }
     }
 
-    /// A user pays a merchant's proxy.
-    fn pay_merchant(
+    /// A user pays a merchant's proxy. Most payments do, so there is a copy without policies.
+    #[inline(always)]
+    fn pay_merchant<const HAS_POLICIES: bool>(
         &mut self,
         core: &mut Core,
         block: &mut Block,
@@ -62,8 +66,9 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let debits = core.debits_after(payer, payment.amount)?;
         let counters = self.proxies.row(proxy).after_payment(payment.amount)?;
+        let tests = Tests::of(payment, Some(payer), None);
         let writes =
-            self.check_policies(core, block, context, Tests::of(payment, Some(payer), None))?;
+            if HAS_POLICIES { self.check_policies(core, block, context, tests)? } else { None };
         core.clear(payment)?;
         let receipt = self.book(core, block, (payer, debits), (proxy, counters), context.position);
         self.write_for_policies(core, block, writes);
