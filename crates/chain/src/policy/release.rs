@@ -64,7 +64,7 @@ impl Release {
     }
 
     /// The version that this account has. `number` is the policy's.
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn version_for(&self, number: u64, account: AccountId, asset: AssetId) -> Option<u32> {
         let Scope { asset: bound, institution, slots } = self.scope;
@@ -99,7 +99,7 @@ impl ReleasedPolicy {
         Self { release, number: release.policy.number(), tables }
     }
 
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn table_for(&self, account: AccountId, asset: AssetId) -> Option<&PolicyVersion> {
         let version = self.release.version_for(self.number, account, asset)?;

@@ -90,6 +90,7 @@ impl<R: Booked> Table<R> {
     }
 
     /// The row number of an id. `row_hint` is the probable one.
+    #[inline(always)]
     pub(crate) fn find_with_hint(&self, id: AccountId, row_hint: Option<u32>) -> Option<u32> {
         let found = row_hint.filter(|row| self.row(*row).id() == id);
         found.or_else(|| self.find(id))

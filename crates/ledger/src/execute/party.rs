@@ -111,12 +111,14 @@ impl Core {
 
 impl<R: PartyRow> Table<R> {
     /// The row number of a debit account. `row_hint` is the probable one.
+    #[inline(always)]
     pub(crate) fn debit_row(&self, id: AccountId, row_hint: Option<u32>) -> Result<u32, Refusal> {
         let found = self.find_with_hint(id, row_hint).filter(|it| self.row(*it).is_party());
         found.ok_or_else(|| OutcomeCode::UnknownDebitAccount.into())
     }
 
     /// The row number of a credit account. `row_hint` is the probable one.
+    #[inline(always)]
     pub(crate) fn credit_row(&self, id: AccountId, row_hint: Option<u32>) -> Result<u32, Refusal> {
         let found = self.find_with_hint(id, row_hint).filter(|it| self.row(*it).is_party());
         found.ok_or_else(|| OutcomeCode::UnknownCreditAccount.into())

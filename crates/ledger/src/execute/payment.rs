@@ -6,8 +6,8 @@
 use tributary_chain::terms::{Terms, owner_message};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, Receipt, Signature,
-    TimeMs,
+    Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, PublicKey, Receipt,
+    Signature, TimeMs,
 };
 
 use crate::execute::owners::SignatureResult;
@@ -75,8 +75,13 @@ impl PaymentContext<'_> {
     }
 
     /// Checks the owner's signature if the debit account requires one.
+    #[inline(always)]
     pub(crate) fn check_owner(&self, debit: &Account, core: &Core) -> Result<(), Refusal> {
-        let Some(owner) = &debit.owner else { return Ok(()) };
+        debit.owner.as_ref().map_or(Ok(()), |owner| self.check_signature(owner, core))
+    }
+
+    #[inline(never)]
+    fn check_signature(&self, owner: &PublicKey, core: &Core) -> Result<(), Refusal> {
         if self.is_signed_jointly {
             return Ok(());
         }

@@ -122,16 +122,7 @@ impl Core {
             governance,
             acts,
             tallies: Tallies { rows: tallies, reporting, hints: _, postponed: _ },
-            compliance:
-                Compliance {
-                    in_force,
-                    versions,
-                    releases,
-                    profiles,
-                    profile_hints: _,
-                    orders,
-                    restrictions: _,
-                },
+            compliance,
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
@@ -174,20 +165,36 @@ impl Core {
         visit(section::ACTS, acts, Stays);
         visit(section::ENGINE, engine, Stays);
         if version.has_compliance {
-            visit(section::IN_FORCE, in_force, Stays);
-            visit(section::POLICY_VERSIONS, versions, Stays);
-            visit(section::RELEASES, releases, Stays);
-            visit(
-                section::PROFILES,
-                &mut Entries::once_used::<{ section::PROFILES }>(profiles),
-                OnMove::rows::<ProfileRow>(),
-            );
-            visit(
-                section::ORDERS,
-                &mut Entries::once_used::<{ section::ORDERS }>(orders),
-                OnMove::rows::<ExecutedOrder>(),
-            );
+            compliance.each_part(visit);
         }
+    }
+}
+
+impl Compliance {
+    #[deny(unused_variables)]
+    fn each_part(&mut self, visit: &mut dyn FnMut(u8, &mut dyn Part, OnMove)) {
+        let Self {
+            in_force,
+            versions,
+            releases,
+            profiles,
+            profile_hints: _,
+            orders,
+            restrictions: _,
+        } = self;
+        visit(section::IN_FORCE, in_force, Stays);
+        visit(section::POLICY_VERSIONS, versions, Stays);
+        visit(section::RELEASES, releases, Stays);
+        visit(
+            section::PROFILES,
+            &mut Entries::once_used::<{ section::PROFILES }>(profiles),
+            OnMove::rows::<ProfileRow>(),
+        );
+        visit(
+            section::ORDERS,
+            &mut Entries::once_used::<{ section::ORDERS }>(orders),
+            OnMove::rows::<ExecutedOrder>(),
+        );
     }
 }
 

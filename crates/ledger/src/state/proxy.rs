@@ -107,6 +107,7 @@ impl Proxy {
     ///
     /// # Errors
     /// `amount_overflow`.
+    #[inline(always)]
     pub(crate) fn after_payment(&self, amount: Amount) -> Result<Counters, Refusal> {
         self.counters_after(|counters| {
             counters.received = bounded(counters.received.checked_add(amount)?)?;
@@ -150,6 +151,7 @@ impl Proxy {
     }
 
     /// The changed counters. `None` if a sum over them overflows.
+    #[inline(always)]
     fn counters_after(&self, change: impl FnOnce(&mut Counters) -> Option<()>) -> Option<Counters> {
         let mut counters = self.counters;
         change(&mut counters)?;
