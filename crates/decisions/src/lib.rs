@@ -1,5 +1,6 @@
 //! Layer 4: what routers, relays and the SDK decide: where to send an item, when to repeat it, and
-//! whether it may have executed. Also the rights to read, and the way around a broken link.
+//! whether it may have executed. Also the rights to read, the quotas of institutions, and the way around a
+//! broken link.
 //!
 //! The crate is pure, so the simulator runs the same decisions as the programs. The caller sends,
 //! waits and tells the time. `handle_*` takes what came in, and `poll_*` gives what to do next.
@@ -35,6 +36,8 @@ pub mod reads {
 }
 
 pub mod detour;
+
+pub mod quotas;
 
 pub mod rights;
 

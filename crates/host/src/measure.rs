@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use tributary_replica::store::Checkpoint;
-use tributary_types::ChainId;
+use tributary_types::{ChainId, InstitutionId};
 
 /// Every metric of a node, with its meaning. `tributary_service` adds those of all processes.
 #[rustfmt::skip]
@@ -58,6 +58,8 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_sealed_fetched_pages_total", "Missing or damaged sealed pages fetched from peers."),
     ("tributary_owner_signatures_total", "Signatures of owners that were verified or remembered."),
     ("tributary_overloaded_total", "Requests answered overloaded. Chain all: refused unread."),
+    ("tributary_quota_admitted_total", "Payments, legs and operations admitted under a quota."),
+    ("tributary_quota_refused_total", "Batches answered overloaded because of their institution's quota."),
     ("tributary_refused_total", "Requests and messages that were refused."),
     ("tributary_denied_total", "Reads and requests without the right; revoked certificates."),
     ("tributary_peer_messages_lost_total", "Messages lost to a full queue or a lost connection."),
@@ -270,6 +272,18 @@ pub fn overloaded_unread() {
 /// Counts a request that was answered `overloaded`.
 pub fn overloaded(chain: ChainId) {
     counter!("tributary_overloaded_total", "chain" => chain.to_string()).increment(1);
+}
+
+/// Counts the payments, legs and operations of a batch that a quota has admitted.
+pub fn within_quota(chain: ChainId, institution: InstitutionId, items: usize) {
+    let labels = [("chain", chain.to_string()), ("institution", institution.to_string())];
+    counter!("tributary_quota_admitted_total", &labels).increment(items as u64);
+}
+
+/// Counts a batch that a quota has refused. The node is not overloaded, so it does not count as that.
+pub fn over_quota(chain: ChainId, institution: InstitutionId) {
+    let labels = [("chain", chain.to_string()), ("institution", institution.to_string())];
+    counter!("tributary_quota_refused_total", &labels).increment(1);
 }
 
 /// A peer lacked the right.

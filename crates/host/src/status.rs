@@ -71,6 +71,8 @@ impl StatusSources {
                     .of((now.pending_requests, of_replica.pending_requests_max)),
                 Limit::NODE_PENDING_BYTES.of((now.pending_bytes, of_replica.pending_bytes_max)),
             ]
+            .into_iter()
+            .chain(published.quotas.limits())
             .map(|it| it.for_chain(*chain))
         });
         shared.chain(of_chains).collect()

@@ -105,6 +105,8 @@ limits! {
         "further batches", SPREAD;
     NODE_PENDING_BYTES "node_pending_bytes": "bytes that wait for a block", "further batches",
         SPREAD;
+    NODE_QUOTA "node_quota": "recent payments and operations in the quota", "its further batches",
+        "Let it send less, or raise its quota with `tributary quotas set`";
     ROUTER_REQUESTS "router_requests": "requests of one front-end under way",
         "its further requests", "Raise `limits.requests_in_flight_max`";
     ROUTER_REQUEST_BYTES "router_request_bytes": "bytes in the large requests of one front-end",

@@ -1,24 +1,33 @@
-//! Limits the payments per second of one front-end, with a token bucket.
+//! Limits the payments per second of one front-end or institution, with a token bucket.
 //!
-//! The bucket holds at most the payments of one second. A request may overdraw it: otherwise a
-//! request larger than the bucket could never pass. The front-end then waits until the bucket is no
-//! longer overdrawn.
+//! A request may overdraw the bucket: otherwise a request larger than the bucket could never pass.
+//! The caller then waits until the bucket is no longer overdrawn.
 
 use std::time::Duration;
 
-/// The token bucket of one front-end. Times count from any fixed moment.
+/// A token bucket. Times count from any fixed moment.
 #[derive(Debug, Clone)]
 pub struct Quota {
     payments_per_second: u32,
+    /// As time at that rate.
+    capacity: Duration,
     /// When the bucket is full again.
     full_at: Duration,
 }
 
 impl Quota {
-    /// Starts with a full bucket.
+    /// A full bucket that holds the payments of one second.
     #[must_use]
     pub fn new(payments_per_second: u32) -> Self {
-        Self { payments_per_second: payments_per_second.max(1), full_at: Duration::ZERO }
+        Self::with_burst(payments_per_second, payments_per_second.max(1))
+    }
+
+    /// A full bucket that holds `burst` payments.
+    #[must_use]
+    pub fn with_burst(payments_per_second: u32, burst: u32) -> Self {
+        let payments_per_second = payments_per_second.max(1);
+        let capacity = Duration::from_secs(burst.into()) / payments_per_second;
+        Self { payments_per_second, capacity, full_at: Duration::ZERO }
     }
 
     /// Takes `payments` from the bucket.
@@ -26,19 +35,33 @@ impl Quota {
     /// # Errors
     /// The time to wait, if the bucket is overdrawn.
     pub fn take(&mut self, payments: usize, now: Duration) -> Result<(), Duration> {
-        let debt = self.full_at.saturating_sub(now + BUCKET);
-        if !debt.is_zero() {
-            return Err(debt);
+        let wait = self.wait(now);
+        if !wait.is_zero() {
+            return Err(wait);
         }
-        let payments = u32::try_from(payments).unwrap_or(u32::MAX);
-        let cost = Duration::from_secs(1).saturating_mul(payments) / self.payments_per_second;
-        self.full_at = self.full_at.max(now) + cost;
+        self.overdraw(payments, now);
         Ok(())
     }
-}
 
-/// Capacity of the bucket, as time at the rate of the quota.
-const BUCKET: Duration = Duration::from_secs(1);
+    /// Takes `payments`, even if the bucket is overdrawn already.
+    pub fn overdraw(&mut self, payments: usize, now: Duration) {
+        let payments = u32::try_from(payments).unwrap_or(u32::MAX);
+        let cost = Duration::from_secs(payments.into()) / self.payments_per_second;
+        self.full_at = self.full_at.max(now).saturating_add(cost);
+    }
+
+    /// The time until the bucket is no longer overdrawn.
+    #[must_use]
+    pub fn wait(&self, now: Duration) -> Duration {
+        self.full_at.saturating_sub(now + self.capacity)
+    }
+
+    /// The payments that the bucket lacks to be full, rounded down.
+    #[must_use]
+    pub fn used(&self, now: Duration) -> u64 {
+        self.full_at.saturating_sub(now).saturating_mul(self.payments_per_second).as_secs()
+    }
+}
 
 #[cfg(test)]
 mod tests {

@@ -164,6 +164,7 @@ impl ChainDriver {
         self.captures.capture(self.replica.ledger());
         self.note_validators();
         self.metrics.executed(self.replica.ledger(), &block);
+        self.outputs.published.quotas.count_block(self.replica.ledger(), &block);
         let reader = self.outputs.reader.clone();
         reader.block_is_executed(block.clone());
         self.answer_aligned_reads();

@@ -12,7 +12,7 @@ use tributary_service::wall_clock;
 use tributary_types::BlockHeight;
 
 /// Of a limit for each institution or other chain, this many of the fullest are reported.
-const FULLEST_MAX: usize = 16;
+pub(super) const FULLEST_MAX: usize = 16;
 /// A report follows a new block this soon.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// Keys also end while no block is executed.

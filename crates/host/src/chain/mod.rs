@@ -30,6 +30,7 @@ mod ledger_report;
 mod proof;
 mod published;
 mod pulse;
+mod quotas;
 mod reads;
 mod report;
 mod shared_chain;

@@ -21,6 +21,7 @@ use tributary_wire::witness::Committee;
 use super::ProofCapture;
 use super::engine_report::EngineReport;
 use super::pulse::Pulse;
+use super::quotas::SharedQuotas;
 
 /// The latest status of a chain, replaced after every round of work.
 #[derive(Debug, Default)]
@@ -39,6 +40,7 @@ pub struct Published {
     pub epochs_of_hf_chain: OnceLock<Epochs>,
     /// The last reason why the awaited epoch has not begun.
     epoch_obstacle: Mutex<Option<String>>,
+    pub quotas: SharedQuotas,
 }
 
 /// The status of a replica at one moment.

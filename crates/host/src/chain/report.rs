@@ -24,6 +24,7 @@ impl ChainDriver {
         if let Some(charter) = ledger.charter() {
             self.outputs.published.set_departed(&charter.inactive.departed);
         }
+        self.outputs.published.quotas.follow(ledger);
         self.outputs.published.capture_trust(ledger);
         self.outputs.published.capture_committee(ledger);
         if let Some(epochs) = ledger.known_epochs()

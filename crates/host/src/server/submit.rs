@@ -1,5 +1,5 @@
-//! Admission of batches. Signatures are verified here, off the chain's thread. The ledger checks
-//! everything else.
+//! Admission of batches. The quota is applied here, and then the signatures are verified, off the
+//! chain's thread. The ledger checks everything else.
 //!
 //! A wrong batch signature refuses the whole batch. A wrong owner signature concerns only one
 //! payment: the batch executes, and that payment's receipt reports it.
@@ -41,7 +41,7 @@ impl Admission {
     }
 
     /// Verifies and executes a batch. Returns its receipts as the block has them, and the indexes for
-    /// [`Submitted::with_reused`].
+    /// [`Submitted::with_reused`]. `peer` must be a router of the batch's institution, whose quota it spends.
     pub async fn submit(
         &self,
         peer: &Arc<Identity>,
@@ -65,6 +65,8 @@ impl Admission {
             measure::overloaded(chain.chain);
             NodeError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS }
         })?;
+        let after = if let Turn::After(after) = &turn { &after[..] } else { &[] };
+        chain.published.quotas.admit(&batch, after)?;
         let debited = debited_accounts(&batch);
         let owners = if debited.is_empty() { Vec::new() } else { chain.owners(debited).await? };
         let batch = self.verify(batch, owners).await?;
