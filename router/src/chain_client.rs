@@ -2,7 +2,8 @@
 //!
 //! If an attempt fails, the router sends the same batch with the same ids again, to the leader
 //! known by then. After a time limit it reports `outcome unknown`. If no attempt can have executed
-//! and the last one was refused as `overloaded`, it reports that instead.
+//! and the last one was refused as `overloaded`, it reports that instead. It does so at once if the
+//! leader names a time beyond the limit, as for a quota that is far overdrawn.
 //!
 //! That is for a leader whose word counts. The module `proved` sends batches to the other chains.
 
@@ -26,7 +27,7 @@ use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_transport::witnesses::UNKNOWN_COMMITTEE;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
-use tributary_types::{AccountId, ChainId, Hash, OutcomeCode};
+use tributary_types::{AccountId, ChainId, Hash, OutcomeCode, millis};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf};
 use tributary_wire::query::{Answer, AnswerValue, Check, Query};
 use tributary_wire::router::RouterError;
@@ -263,6 +264,12 @@ impl ChainClient {
                 {
                     retry_state.handle_node_error(&error);
                     NextStep::SameReplica { wait_ms: UNAVAILABLE_WAIT_MS }
+                }
+                Ok(NodeReply::Error(NodeError::Overloaded { retry_after_ms }))
+                    if !retry_state.may_have_executed()
+                        && retry_after_ms > millis(deadline.duration_since(Instant::now())) =>
+                {
+                    return Err(RouterError::Overloaded { retry_after_ms });
                 }
                 Ok(NodeReply::Error(error)) => {
                     retry_state.handle_node_error(&released::node_error(error))

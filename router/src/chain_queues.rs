@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tributary_chain::SealedBatch;
+use tributary_decisions::quotas::are_reserved;
+use tributary_decisions::router::request_part::RequestPart;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
@@ -16,6 +18,8 @@ use crate::settings::RouterLimits;
 pub struct ChainQueues {
     chain: Arc<ChainClient>,
     queues: Vec<BatchQueue>,
+    /// For ballots, orders and changes of quotas, which must not wait behind a flood.
+    reserved: Option<BatchQueue>,
     /// Limits the items of forwarded batches under way.
     forward_capacity: Semaphore,
     items_max: usize,
@@ -34,9 +38,11 @@ impl ChainQueues {
         let batch_queue = |number| {
             Some(BatchQueue::new(Arc::clone(&chain), number, Arc::clone(signer?), items_max))
         };
-        let (queues, tasks) = (0..limits.queues_per_chain.get()).filter_map(batch_queue).unzip();
+        let (mut queues, tasks): (Vec<_>, _) =
+            (0..=limits.queues_per_chain.get()).filter_map(batch_queue).unzip();
+        let reserved = queues.pop();
         let forward_capacity = Semaphore::new(items_max as usize);
-        (Self { chain, queues, forward_capacity, items_max: items_max as usize }, tasks)
+        (Self { chain, queues, reserved, forward_capacity, items_max: items_max as usize }, tasks)
     }
 
     #[must_use]
@@ -49,16 +55,24 @@ impl ChainQueues {
         self.queues.get(usize::from(number))
     }
 
+    /// The queue with this number, unless the part has only reserved operations.
+    pub(crate) fn queue_for(&self, number: u8, part: &RequestPart) -> Option<&BatchQueue> {
+        match are_reserved(&part.operations) {
+            true => self.reserved.as_ref(),
+            false => self.batch_queue(number),
+        }
+    }
+
     /// Payments and operations that wait in the queues or are under way.
     #[must_use]
     pub fn items(&self) -> usize {
-        self.queues.iter().map(BatchQueue::items).sum()
+        self.all_queues().map(BatchQueue::items).sum()
     }
 
     /// Of the fullest queue, and of the forwarded batches.
     #[must_use]
     pub fn limits(&self) -> [LimitUse; 2] {
-        let queued = self.queues.iter().map(BatchQueue::items).max().unwrap_or(0);
+        let queued = self.all_queues().map(BatchQueue::items).max().unwrap_or(0);
         let forwarded = self.items_max.saturating_sub(self.forward_capacity.available_permits());
         [
             Limit::ROUTER_QUEUE.of((queued, self.items_max)),
@@ -79,5 +93,9 @@ impl ChainQueues {
         let outcomes = self.chain.forward(batch).await;
         drop(permit);
         outcomes
+    }
+
+    fn all_queues(&self) -> impl Iterator<Item = &BatchQueue> {
+        self.queues.iter().chain(&self.reserved)
     }
 }

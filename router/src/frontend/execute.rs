@@ -84,7 +84,8 @@ impl FrontEndHandler {
         let (parts, queues) = (request.poll_parts(), self.queues.borrow());
         let mut pending = Vec::with_capacity(parts.len());
         for (queue_id, routed) in parts {
-            let queue = queues.get(&queue_id.chain).and_then(|it| it.batch_queue(queue_id.number));
+            let of_chain = queues.get(&queue_id.chain);
+            let queue = of_chain.and_then(|it| it.queue_for(queue_id.number, &routed.part));
             let enqueued = match queue {
                 Some(queue) => queue.enqueue(routed.part, urgency),
                 None => Err(self.unknown_chain(queue_id.chain)),

@@ -1,7 +1,10 @@
 //! Which peers and requests the router refuses, and what it answers when it is full.
 
-use tributary_chain::Batch;
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::compliance::{ComplianceChange, QuotaChange};
+use tributary_chain::policy::PolicyId;
+use tributary_chain::policy::release::Release;
+use tributary_chain::{Action, Batch, Operation};
 use tributary_router::RouterLimits;
 use tributary_transport::{RequestError, Role};
 use tributary_types::codec::decode_exact;
@@ -12,7 +15,7 @@ use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, Rou
 use tributary_wire::{Canonical, encode};
 
 use crate::node::Fault;
-use crate::setup::{CHAIN, Cluster, INSTITUTION, eventually, pay_request, payment};
+use crate::setup::{CHAIN, Cluster, HF_CHAIN, INSTITUTION, eventually, id, pay_request, payment};
 
 const FULL_REQUEST: u16 = 8_192;
 const _: () = assert!(FULL_REQUEST as usize == REQUEST_PAYMENTS_MAX);
@@ -121,6 +124,40 @@ async fn only_the_front_end_that_exceeds_its_quota_must_wait() {
         other => panic!("{other:?}"),
     }
     assert!(modest.pay_one(payment(500)).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_quota_that_recovers_after_the_time_limit_is_reported_after_one_attempt() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    let (front_end, retry_after_ms) = (cluster.front_end("a"), 60_000);
+    cluster.world.plan(CHAIN, Fault::Error(NodeError::Overloaded { retry_after_ms }));
+    let refused = front_end.pay_one(payment(1)).await;
+    assert_eq!(refused, Err(RouterError::Overloaded { retry_after_ms }));
+    assert!(front_end.pay_one(payment(2)).await.is_ok());
+    cluster.world.with(CHAIN, |chain| {
+        assert_eq!(chain.executed, [id(2)]);
+        assert_eq!(chain.received.iter().map(|it| it.validator).collect::<Vec<_>>(), [0, 0]);
+    });
+}
+
+#[tokio::test]
+async fn a_change_of_a_quota_does_not_wait_behind_other_batches() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    let operate = |number, change| {
+        let action = Action::ChangeCompliance(Box::new(change));
+        let request = RouterRequest::Operate(Canonical(vec![Operation { id: id(number), action }]));
+        let front_end = cluster.front_end("a");
+        tokio::spawn(async move { front_end.ask(&request).await })
+    };
+    cluster.world.plan(HF_CHAIN, Fault::Hold);
+    let policy = PolicyId { owner: None, name: "limits".parse().unwrap() };
+    let held = operate(1, ComplianceChange::Release(Release::withdrawal(policy)));
+    eventually(|| cluster.world.with(HF_CHAIN, |chain| chain.faults.is_empty())).await;
+    let removal = QuotaChange { institution: None, quota: None };
+    operate(2, ComplianceChange::SetQuota(removal)).await.unwrap();
+    cluster.world.release();
+    held.await.unwrap();
+    assert_eq!(cluster.world.with(HF_CHAIN, |chain| chain.executed.clone()), [id(2), id(1)]);
 }
 
 #[tokio::test]

@@ -8,6 +8,9 @@
 //! - A part is never split over two batches.
 //!
 //! So a part gets all its outcomes or none, and a retry does not change the order.
+//!
+//! A part of nothing but [reserved operations](crate::quotas::are_reserved) has a queue of its own. It
+//! can overtake the parts of earlier requests, which may be waiting for the institution's quota.
 
 use std::num::NonZero;
 

@@ -28,6 +28,10 @@ const REPLY_WAIT: Duration = Duration::from_secs(4);
 /// After an error, a validator is left alone for a quarter of the time so far, within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// A full queue names at most this time to retry, and may have room sooner. A quota names longer ones.
+const FULL_QUEUE_WAIT_MAX: Duration = Duration::from_millis(100);
+/// A quota may be raised meanwhile, so a validator is asked again after this time at the latest.
+const QUOTA_PAUSE_MAX: Duration = Duration::from_secs(2);
 /// A validator's words are cut to this length, because every item of the batch gets a copy.
 const REASON_CHARS_MAX: usize = 200;
 
@@ -140,7 +144,7 @@ impl Submission {
         now: Duration,
     ) -> Result<(), ReplyError> {
         let position = if let Ask::Confirm(position) = ask { Some(position) } else { None };
-        self.due.insert((validator, position), now + (now / 4).clamp(PAUSE_MIN, PAUSE_MAX));
+        self.due.insert((validator, position), now + pause_after(&reply, now));
         let checked = match (reply, position) {
             (NodeReply::Proved(proof), None) => self.take_proof(validator, *proof, view),
             (NodeReply::BatchConfirmed(told), Some(first)) => {
@@ -270,5 +274,27 @@ impl Submission {
         };
         let (chain, limit) = (view.chain, self.time_limit.as_millis());
         RouterError::OutcomeUnknown(format!("chain {chain}, time limit {limit} ms: {last}"))
+    }
+}
+
+/// How long a validator is left alone. The others are asked as before, so a liar gains no time by it.
+fn pause_after(reply: &NodeReply, now: Duration) -> Duration {
+    let usual = (now / 4).clamp(PAUSE_MIN, PAUSE_MAX);
+    let NodeReply::Error(NodeError::Overloaded { retry_after_ms }) = reply else { return usual };
+    let wait = Duration::from_millis(*retry_after_ms);
+    if wait > FULL_QUEUE_WAIT_MAX { wait.min(QUOTA_PAUSE_MAX) } else { usual }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_validator_is_left_alone_for_as_long_as_its_quota_says_within_a_limit() {
+        let pauses = [20, 100, 700, u64::MAX].map(|retry_after_ms| {
+            let reply = NodeReply::Error(NodeError::Overloaded { retry_after_ms });
+            pause_after(&reply, Duration::ZERO).as_millis()
+        });
+        assert_eq!(pauses, [20, 20, 700, 2_000]);
     }
 }
