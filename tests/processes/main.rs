@@ -37,6 +37,7 @@ mod operations;
 mod packs;
 mod past;
 mod proofs;
+mod quotas;
 mod readme;
 mod revocation;
 mod rights;
