@@ -41,6 +41,7 @@ mod opening_sums;
 mod proof_file;
 mod proofs;
 mod raft_messages;
+mod sanctions;
 mod state;
 mod storage;
 mod stores;

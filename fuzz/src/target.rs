@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 49] = [
+pub const TARGETS: [Target; 50] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -78,6 +78,7 @@ pub const TARGETS: [Target; 49] = [
     target("checkpoint_file", stores::checkpoint_file, stores::checkpoint_files, STATE),
     target("warehouse_entry", stores::warehouse_entry, stores::warehouse_entries, STATE),
     target("warehouse_file", stores::warehouse_file, stores::warehouse_files, STATE),
+    target("sanctions", crate::sanctions::check, crate::sanctions::samples, TEXT),
 ];
 
 const fn target(

@@ -1,0 +1,144 @@
+//! Finds the listed names that can match a name, so that only those are scored.
+//!
+//! Two words within n edits become equal if each loses at most n letters. So the index has each word under
+//! all such shortened forms. It finds exactly the matches that scoring every listed name would find.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::list::{Entry, List};
+use crate::name::{Name, Word};
+use crate::score::{score, word_cost};
+
+/// It can be shared between threads.
+pub struct Screener<'a> {
+    names: Vec<Listed<'a>>,
+    /// Each different word of the list, and where it stands.
+    words: Vec<(Word, Vec<Place>)>,
+    /// These three lead to places in `words`.
+    by_shortened_sound: HashMap<Vec<u8>, Vec<usize>>,
+    by_sound: HashMap<String, Vec<usize>>,
+    by_consonants: HashMap<String, Vec<usize>>,
+    joins: HashMap<String, Vec<Place>>,
+}
+
+/// The best of an entry's names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Match<'a> {
+    pub entry: &'a Entry,
+    pub listed_name: &'a str,
+    pub score: u8,
+}
+
+struct Listed<'a> {
+    entry: &'a Entry,
+    text: &'a str,
+    name: Name,
+}
+
+/// A listed name, and a mask of its words.
+type Place = (usize, u64);
+
+impl<'a> Screener<'a> {
+    #[must_use]
+    pub fn new(list: &'a List) -> Self {
+        let (mut names, mut words) = (Vec::new(), Vec::<(Word, Vec<Place>)>::new());
+        let (mut known, mut joins) = (HashMap::new(), HashMap::<_, Vec<_>>::new());
+        for (entry, text) in
+            list.entries().flat_map(|it| it.names.iter().map(move |text| (it, text)))
+        {
+            let name = Name::new(text).expect("the list has checked its names");
+            for (place, word) in name.words.iter().enumerate() {
+                let key = (word.text.clone(), word.role as u8, word.lacks_vowels);
+                let number = *known.entry(key).or_insert_with(|| {
+                    words.push((word.clone(), Vec::new()));
+                    words.len() - 1
+                });
+                words[number].1.push((names.len(), 1 << place));
+            }
+            for join in &name.joins {
+                joins.entry(join.sound.clone()).or_default().push((names.len(), join.mask));
+            }
+            names.push(Listed { entry, text, name });
+        }
+        let (by_shortened_sound, by_sound, by_consonants) = Default::default();
+        let mut all = Self { names, words, by_shortened_sound, by_sound, by_consonants, joins };
+        for (number, (word, _)) in all.words.iter().enumerate() {
+            for form in shortened(word) {
+                all.by_shortened_sound.entry(form).or_default().push(number);
+            }
+            all.by_sound.entry(word.sound.clone()).or_default().push(number);
+            all.by_consonants.entry(word.consonants.clone()).or_default().push(number);
+        }
+        all
+    }
+
+    /// The entries with a score of at least `threshold`, the best first.
+    #[must_use]
+    pub fn screen(&self, name: &Name, threshold: u8) -> Vec<Match<'a>> {
+        let mut best = BTreeMap::<u32, Match<'a>>::new();
+        let partners = self.partners(name);
+        for group in partners.chunk_by(|one, other| one.0.0 == other.0.0) {
+            let Listed { entry, text, name: listed } = &self.names[group[0].0.0];
+            let (theirs, own) = group.iter().fold((0, 0), |all, it| (all.0 | it.0.1, all.1 | it.1));
+            if name.required & !own != 0 && listed.required & !theirs != 0 {
+                continue;
+            }
+            let found = Match { entry, listed_name: text, score: score(name, listed, entry.kind) };
+            if found.score >= threshold.max(1)
+                && best.get(&entry.number).is_none_or(|it| it.score < found.score)
+            {
+                best.insert(entry.number, found);
+            }
+        }
+        let mut matches: Vec<_> = best.into_values().collect();
+        matches.sort_by_key(|it| std::cmp::Reverse(it.score));
+        matches
+    }
+
+    /// The places of all partners of the name's words, each with the mask of those words. They are in
+    /// the order of the listed names.
+    fn partners(&self, name: &Name) -> Vec<(Place, u64)> {
+        let mut partners = Vec::new();
+        let mut add =
+            |places: &[Place], own: u64| partners.extend(places.iter().map(|it| (*it, own)));
+        for (place, word) in name.words.iter().enumerate() {
+            let forms = shortened(word);
+            let alike = forms.iter().filter_map(|it| self.by_shortened_sound.get(it));
+            let alike = alike.chain(self.by_consonants.get(&word.consonants));
+            let mut alike: Vec<_> = alike.flatten().copied().collect();
+            alike.sort_unstable();
+            alike.dedup();
+            for (other, places) in alike.into_iter().map(|it| &self.words[it]) {
+                if word_cost(word, other).is_some() {
+                    add(places, 1 << place);
+                }
+            }
+            add(self.joins.get(&word.sound).map_or(&[], Vec::as_slice), 1 << place);
+        }
+        for join in &name.joins {
+            for number in self.by_sound.get(&join.sound).into_iter().flatten() {
+                add(&self.words[*number].1, join.mask);
+            }
+        }
+        // It merges the runs that are in order already.
+        partners.sort_by_key(|it| it.0.0);
+        partners
+    }
+}
+
+/// The word's sound, and all that is left of it without up to [`Word::edits_max`] letters.
+fn shortened(word: &Word) -> Vec<Vec<u8>> {
+    let (mut forms, mut start) = (vec![(word.sound.as_bytes().to_vec(), 0)], 0);
+    for _ in 0..word.edits_max() {
+        let end = forms.len();
+        for number in start..end {
+            for place in forms[number].1..forms[number].0.len() {
+                let mut form = forms[number].0.clone();
+                form.remove(place);
+                forms.push((form, place));
+            }
+        }
+        start = end;
+    }
+    forms.into_iter().map(|it| it.0).collect()
+}

@@ -1,0 +1,19 @@
+//! Layer 4: compares names in any script with OFAC's list of sanctioned parties. It has no IO.
+//!
+//! ```text
+//! sdn.csv, alt.csv ──▶ list ──▶ name ──▶ index ──▶ score ──▶ matches
+//! ```
+//!
+//! Scores are integers, so every machine finds the same matches. docs/SCREENING.md has the measured errors.
+
+mod list;
+mod name;
+mod vocabulary;
+
+mod index;
+mod score;
+
+pub use index::{Match, Screener};
+pub use list::{ENTRIES_MAX, Entry, Kind, LIST_BYTES_MAX, List, ListError};
+pub use name::{NAME_CHARACTERS_MAX, Name, NameError, WORDS_MAX};
+pub use score::{THRESHOLD_DEFAULT, THRESHOLD_MIN, score};

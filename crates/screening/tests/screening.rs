@@ -1,0 +1,169 @@
+//! The reader of OFAC's files, and the matcher's errors on labelled names.
+
+#![cfg(test)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
+
+use tributary_screening::{
+    Kind, List, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN, score,
+};
+use tributary_testing::needs;
+
+const SDN: &[u8] = b"7,\"KOVALENKO, Boris Petrovich\",\"individual\",\"A] [B\",-0- ,-0- ,-0- ,-0- ,-0- ,-0- ,-0- ,\"DOB 1960.\"\r\n\
+    9,\"CAF\xc9 NORTE, S.A.\",-0- ,\"A\",-0- ,-0- ,-0- ,-0- ,-0- ,-0- ,-0- ,-0- \r\n\x1a";
+const ALT: &[u8] = b"7,1,\"aka\",\"MANSUR, Muhammad Karim\",-0- \r\n\x1a";
+
+type Row = BTreeMap<String, String>;
+
+fn name(text: &str) -> Name {
+    Name::new(text).expect("a name")
+}
+
+fn rows(file: &str) -> Option<Vec<Row>> {
+    let path = needs::shared(&format!("data/consortium/names/{file}"))?;
+    let mut reader = csv::Reader::from_path(path).expect("a file");
+    let header = reader.headers().expect("a header").clone();
+    let row = |it: csv::StringRecord| {
+        header.iter().map(Into::into).zip(it.iter().map(Into::into)).collect()
+    };
+    Some(reader.records().map(|it| row(it.expect("a row"))).collect())
+}
+
+fn ofac() -> Option<List> {
+    let folder = needs::shared("data/consortium/sanctions")?;
+    let [sdn, alt] =
+        ["ofac-sdn.csv", "ofac-alt.csv"].map(|it| std::fs::read(folder.join(it)).expect("a file"));
+    Some(List::parse(&sdn).and_then(|it| it.with_aliases(&alt)).expect("OFAC's files"))
+}
+
+#[test]
+fn a_listed_party_is_found_in_any_script_and_spelling() {
+    let list = List::parse(SDN).unwrap().with_aliases(ALT).unwrap();
+    let screener = Screener::new(&list);
+    let found =
+        |text| screener.screen(&name(text), THRESHOLD_DEFAULT).first().map(|it| it.entry.number);
+    for text in [
+        "Boris Kovalenko",
+        "Борис Петрович Коваленко",
+        "Dr. Borys Kowalenko",
+        "BorisPetrovich Kova\u{200b}lenko",
+        "ＢＯＲＩＳ Kovalneko",
+        "محمد كريم منصور",
+        "Mohammad Kareem Mansour",
+    ] {
+        assert_eq!(found(text), Some(7), "{text}");
+    }
+    assert_eq!(found("Cafe Norte Ltd"), Some(9));
+    for text in ["Boris", "Olga Kovalenko", "Boris Ivanovich Kovalenko", "Cafe Sur SA", "S.A."] {
+        assert_eq!(found(text), None, "{text}");
+    }
+    assert_eq!(Name::new(" -- "), Err(NameError::Empty));
+    assert_eq!(Name::new(&"ab ".repeat(65)), Err(NameError::TooLong));
+}
+
+#[test]
+fn a_wrong_file_is_refused_and_a_changed_entry_has_another_fingerprint() {
+    let list = List::parse(SDN).unwrap();
+    let error = |result: Result<List, _>| {
+        result.map_err(|it: tributary_screening::ListError| it.to_string()).unwrap_err()
+    };
+    assert_eq!(error(List::parse(b"\x1a")), "it has no rows");
+    assert_eq!(error(List::parse(ALT)), "row 1: it has 5 fields, and OFAC's sdn.csv has 12");
+    assert!(error(List::parse(&SDN[..SDN.len() - 30])).starts_with("row 2"));
+    assert!(error(list.clone().with_aliases(b"8,1,aka,X,-0-")).contains("no entry 8"));
+    let fingerprints = |list: &List| Vec::from_iter(list.entries().map(|it| it.fingerprint()));
+    let (before, after) = (fingerprints(&list), fingerprints(&list.with_aliases(ALT).unwrap()));
+    assert!(before[0] != after[0] && before[1] == after[1]);
+}
+
+/// Prints precision and recall, and returns F1.
+fn f1(title: &str, pairs: &[&Row], is_match: impl Fn(&Row) -> bool) -> f64 {
+    let count = |label: &str, found| {
+        pairs.iter().filter(|it| it["is_match"] == label && is_match(it) == found).count() as f64
+    };
+    let (right, false_alarms, missed) =
+        (count("true", true), count("false", true), count("true", false));
+    let (precision, recall) = (right / (right + false_alarms), right / (right + missed));
+    let f1 = 2.0 * precision * recall / (precision + recall);
+    println!(
+        "{title}: precision {precision:.3}, recall {recall:.3}, F1 {f1:.3} ({right} right, {false_alarms} false, {missed} missed)"
+    );
+    f1
+}
+
+fn matches(pair: &Row) -> bool {
+    let kind = if pair["schema"] == "Person" { Kind::Person } else { Kind::Organization };
+    score(&name(&pair["name1"]), &name(&pair["name2"]), kind) >= THRESHOLD_DEFAULT
+}
+
+/// Transliterated, in lower case, with the words sorted.
+fn baseline(similarity: fn(&str, &str) -> f64) -> impl Fn(&Row) -> bool {
+    let plain = |text: &str| {
+        let text = any_ascii::any_ascii(text).to_lowercase();
+        let mut words: Vec<_> =
+            text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()).collect();
+        words.sort_unstable();
+        words.join(" ")
+    };
+    move |pair| similarity(&plain(&pair["name1"]), &plain(&pair["name2"])) >= 0.85
+}
+
+/// The first, third, fifth row and so on. Change the matcher only with these in view.
+#[test]
+fn errors_on_the_half_for_tuning() {
+    let Some(all) = rows("name-pairs.csv") else { return };
+    let pairs: Vec<_> = all.iter().step_by(2).collect();
+    for pair in pairs.iter().filter(|it| matches(it) != (it["is_match"] == "true")) {
+        println!("{}: {} | {}", pair["is_match"], pair["name1"], pair["name2"]);
+    }
+    assert!(f1("tuning", &pairs, matches) > 0.8);
+}
+
+#[test]
+fn on_the_other_half_it_beats_both_baselines() {
+    let Some(all) = rows("name-pairs.csv") else { return };
+    let key = |it: &Row| BTreeSet::from([it["name1"].to_lowercase(), it["name2"].to_lowercase()]);
+    let tuned: BTreeSet<_> = all.iter().step_by(2).map(key).collect();
+    let half: Vec<_> = all.iter().skip(1).step_by(2).collect();
+    let unseen: Vec<_> = half.iter().copied().filter(|it| !tuned.contains(&key(it))).collect();
+    for pairs in [half, unseen] {
+        println!("{} pairs", pairs.len());
+        let own = f1("Tributary", &pairs, matches);
+        assert!(own > f1("Jaro-Winkler", &pairs, baseline(strsim::jaro_winkler)));
+        assert!(own > f1("Levenshtein", &pairs, baseline(strsim::normalized_levenshtein)));
+    }
+}
+
+#[test]
+fn at_most_20_of_1000_unlisted_people_are_flagged() {
+    let (Some(list), Some(people)) = (ofac(), rows("not-listed-people.csv")) else { return };
+    assert_eq!((list.name_count(), people.len()), (20_886, 1_000));
+    let (screener, began, mut flagged) = (Screener::new(&list), Instant::now(), 0);
+    for person in people.iter().map(|it| &it["full_name"]) {
+        if let Some(best) = screener.screen(&name(person), THRESHOLD_DEFAULT).first() {
+            println!("{person} | {} | {}", best.listed_name, best.score);
+            flagged += 1;
+        }
+    }
+    println!("{flagged} flagged in {:?}", began.elapsed());
+    assert!(flagged <= 20);
+}
+
+#[test]
+fn the_index_finds_what_scoring_every_name_finds() {
+    let (Some(list), Some(pairs)) = (ofac(), rows("name-pairs.csv")) else { return };
+    let screener = Screener::new(&list);
+    let all: Vec<_> =
+        list.entries().flat_map(|it| it.names.iter().map(move |text| (it, name(text)))).collect();
+    for (entry, listed) in all.iter().step_by(7) {
+        let found = screener.screen(listed, 100);
+        assert!(found.iter().any(|it| it.entry == *entry), "{:?}", entry.names);
+    }
+    for text in pairs.iter().step_by(20).map(|it| &it["name1"]) {
+        let own = name(text);
+        let alike = all.iter().filter(|it| score(&own, &it.1, it.0.kind) >= THRESHOLD_MIN);
+        let found = screener.screen(&own, THRESHOLD_MIN).into_iter().map(|it| it.entry.number);
+        assert_eq!(BTreeSet::from_iter(found), alike.map(|it| it.0.number).collect(), "{text}");
+    }
+}
