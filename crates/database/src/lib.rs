@@ -7,6 +7,7 @@
 pub mod access;
 pub mod index;
 pub mod names;
+pub mod screening;
 pub mod texts;
 pub mod webhooks;
 pub mod withdrawals;
@@ -14,6 +15,7 @@ pub mod withdrawals;
 mod connection;
 mod copy;
 mod database;
+mod decision;
 mod error;
 mod folder;
 mod leases;
@@ -24,5 +26,6 @@ mod sql;
 
 pub use copy::Copied;
 pub use database::{Database, Owner};
+pub use decision::{Decision, Reason};
 pub use error::{Error, Result};
 pub use location::Location;

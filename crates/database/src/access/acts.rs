@@ -67,8 +67,11 @@ impl Database {
         let about = self
             .execute(sql!("UPDATE acts SET subject = ? WHERE subject = ?", ERASED, name))
             .await?;
+        let erase =
+            sql!("UPDATE screening_hits SET decided_by = ? WHERE decided_by = ?", ERASED, name);
+        let decided = self.execute(erase).await?;
         self.scrub().await?;
-        Ok(by + about)
+        Ok(by + about + decided)
     }
 
     pub async fn prune_acts(&self, before: TimeMs) -> Result<()> {

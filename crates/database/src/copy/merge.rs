@@ -1,6 +1,6 @@
 //! Which row counts if both databases of a move have one with the same key.
 //!
-//! The target keeps its row, unless the other one says that something was revoked, erased or sent.
+//! The target keeps its row, unless the other one says that something was revoked, erased, sent or decided.
 
 use crate::sql::{Sql, sql};
 
@@ -14,6 +14,7 @@ pub(super) const REPLACES: &[(&str, &str)] = &[
     ("profiles", "(excluded.erased, excluded.origin) > (kept.erased, kept.origin)"),
     ("payment_texts", "excluded.is_erased > kept.is_erased"),
     ("reference_texts", "excluded.is_erased > kept.is_erased"),
+    ("screening_hits", "(excluded.is_erased, excluded.decided) > (kept.is_erased, kept.decided)"),
     ("withdrawals", "excluded.sent IS NOT NULL AND kept.sent IS NULL"),
 ];
 

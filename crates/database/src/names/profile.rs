@@ -110,6 +110,11 @@ impl Profile {
         self.display_name.as_deref().or(self.name_as_sent())
     }
 
+    /// Whether the step from `old` to this profile has removed a name.
+    pub(super) fn erases_name_of(&self, old: &Self) -> bool {
+        self.erased > old.erased || old.display_name.is_some() && self.display_name.is_none()
+    }
+
     pub(super) fn search_text(&self) -> String {
         let display_name =
             self.display_name.as_deref().filter(|it| Some(*it) != self.name_as_sent());

@@ -8,7 +8,7 @@ use super::profile::{Change, Erasure, NewName, Origin, Profile, ProfileKey, Prof
 use crate::connection::Transaction;
 use crate::sql::{Json, Row, Sql, sql};
 use crate::texts::pair_hash;
-use crate::{Database, Error, Result};
+use crate::{Database, Error, Result, screening};
 
 /// The names of one statement or transaction.
 pub(super) const BATCH_NAMES_MAX: usize = 1_000;
@@ -127,6 +127,9 @@ impl Edit {
                 continue;
             }
             rows.push(values(*key, profile));
+            if before.is_some_and(|old| profile.erases_name_of(old)) {
+                statements.push(sql!(screening::ERASE).and(sql!("WHERE account = ?", key.0)));
+            }
             let (old, new) = (before.map(pairs).unwrap_or_default(), pairs(profile));
             for pair in old.difference(&new) {
                 statements.push(sql!(

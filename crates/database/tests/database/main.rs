@@ -6,6 +6,7 @@ mod access;
 mod base;
 mod index;
 mod names;
+mod screening;
 mod texts;
 mod webhooks;
 mod withdrawals;
