@@ -32,6 +32,8 @@ use crate::commands::signatures::SignArguments;
 use crate::commands::texts::EraseArguments;
 use crate::commands::users::AccountsCommand;
 use crate::commands::verify::ProofsCommand;
+use crate::compliance::hits::HitsCommand;
+use crate::compliance::screen::ScreenArguments;
 use crate::deploy::DeployCommand;
 use crate::import::ImportArguments;
 use crate::index::IndexCommand;
@@ -155,6 +157,13 @@ pub enum UserCommand {
     /// List, set or erase the display names of people and shops.
     #[command(subcommand)]
     Names(NamesCommand),
+    /// Compare names with OFAC's sanctions list, and queue the hits for a person to decide.
+    ///
+    /// Exit code 0: every name was screened, and has no hit or only dismissed ones. 1: it is not so.
+    Screen(ScreenArguments),
+    /// List the hits of screening, and confirm or dismiss them.
+    #[command(subcommand)]
+    Hits(HitsCommand),
     /// Check the books of all chains together. The exit code is 1 if money is missing.
     Books,
     /// Show what institutions owe each other, limit it by their cover, and settle it in windows.

@@ -3,12 +3,13 @@
 use clap::Command;
 
 /// Every listed command is in one group.
-pub const GROUPS: [(&str, &[&str]); 11] = [
+pub const GROUPS: [(&str, &[&str]); 12] = [
     (
         "Payments",
         &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
     ),
     ("Accounts", &["accounts", "merchants", "names"]),
+    ("Compliance", &["screen", "hits"]),
     ("Audit", &["books", "records", "proofs", "evidence", "warehouse"]),
     (
         "Institutions and access",

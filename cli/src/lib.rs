@@ -14,6 +14,7 @@ mod charter;
 mod clearing;
 mod cluster;
 mod commands;
+mod compliance;
 mod confirm;
 mod connect;
 mod currencies;
@@ -194,6 +195,8 @@ async fn execute(
         UserCommand::Payments(PaymentsCommand::Erase(it)) => {
             commands::texts::erase(&root(), &it, format).await?
         }
+        UserCommand::Screen(it) => return compliance::screen::run(root, &it, format).await,
+        UserCommand::Hits(it) => compliance::hits::run(&root(), it, format).await?,
         UserCommand::Index(it) => index::run(&root(), it, format).await?,
         UserCommand::Clearing(it) => clearing::run(&root(), it, format).await?,
         UserCommand::Reserves(it) => clearing::reserves::run(&root(), &it, format).await?,

@@ -16,6 +16,7 @@
 
 pub mod api_keys;
 pub mod clearing;
+pub mod compliance;
 pub mod index;
 pub mod limits;
 pub mod money;

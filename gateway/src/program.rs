@@ -40,6 +40,7 @@ const METRICS: &[(&str, &str)] = &[
         "Texts of references that wait in files for the database. The limit is 1 GiB.",
     ),
     ("tributary_gateway_lost_references_total", "Texts of references for which there was no room."),
+    ("tributary_gateway_open_hits", "Hits of screening that wait for a decision."),
     ("tributary_clearing_cover", "The institution's cover, in units of the currency."),
     ("tributary_clearing_position", "What the others owe it. A debt is negative."),
     ("tributary_clearing_headroom", "What it can still pay to other institutions."),

@@ -44,6 +44,7 @@ pub enum Part {
     Merchants,
     Payments,
     Customers,
+    Screening,
     Explorer,
     People,
 }
@@ -100,6 +101,7 @@ impl Page<'_> {
             (Part::Merchants, "/app/merchants", "Merchants"),
             (Part::Payments, "/app/payments", "Payments"),
             (Part::Customers, "/app/customers", "Customers"),
+            (Part::Screening, "/app/screening", "Screening"),
             (Part::Explorer, "/app/explorer", "Explorer"),
             (Part::Charter, "/app/charter", "Charter"),
             (Part::Clearing, "/app/clearing", "Clearing"),
@@ -108,6 +110,7 @@ impl Page<'_> {
         let has_clearing = self.part == Part::Clearing || visit.site.api.has_schemes();
         let is_shown = |part| match part {
             Part::People => visit.require(Scope::Admin).is_ok(),
+            Part::Screening => visit.require(Scope::Compliance).is_ok(),
             Part::Clearing if !has_clearing => false,
             _ => visit.require(Scope::Read).is_ok(),
         };

@@ -17,6 +17,7 @@ mod visit;
 
 mod charter;
 mod clearing;
+mod compliance;
 mod customers;
 mod explorer;
 mod holds;
@@ -95,6 +96,7 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/proofs/genesis", get(proofs::genesis))
         .merge(marketplace())
         .merge(people::routes())
+        .merge(compliance::routes())
         .route("/app/{*other}", get(async || Failure::not_found("There is no such page.")))
         .layer(axum::middleware::map_response(frame::guard))
         .with_state(Site::start(api, settings))

@@ -22,6 +22,7 @@ mod people;
 mod records;
 mod refusals;
 mod replies;
+mod screening;
 mod service;
 mod signers;
 mod spellings;

@@ -24,6 +24,7 @@ mod webhooks;
 mod clearing;
 mod customers;
 mod erasures;
+mod hits;
 mod keys;
 mod merchants;
 mod records;
@@ -86,6 +87,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(events::list_events))
         .merge(webhooks::described())
         .merge(clearing::described())
+        .merge(hits::described())
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

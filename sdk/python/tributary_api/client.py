@@ -342,6 +342,19 @@ class Client(Calls):
         """As `stream_events`."""
         return self._follow(target("GET /v1/clearing-events", query=query))
 
+    def screening_hits(
+        self, query: m.ListScreeningHitsQuery | None = None
+    ) -> Iterator[m.ScreeningHit]:
+        """Newest first, through all pages."""
+        return self._list(target("GET /v1/screening-hits", query=query))
+
+    def get_screening_hit(self, hit_id: str) -> m.ScreeningHit:
+        return cast(m.ScreeningHit, self._send(target("GET /v1/screening-hits/{id}", hit_id)))
+
+    def decide_screening_hit(self, hit_id: str, decision: m.NewHitDecision) -> m.ScreeningHit:
+        request = target("POST /v1/screening-hits/{id}/decisions", hit_id)
+        return cast(m.ScreeningHit, self._send(request, decision))
+
     def create_webhook(self, webhook: m.NewWebhook, key: str | None = None) -> m.Webhook:
         """Only this reply has the `secret`. It is repeated only with an idempotency key."""
         return cast(m.Webhook, self._send_once(target("POST /v1/webhooks"), webhook, key))

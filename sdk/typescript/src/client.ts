@@ -400,6 +400,19 @@ export class Client {
     return this.#follow(target("GET /v1/clearing-events", "", query), signal);
   }
 
+  /** Newest first, through all pages. */
+  screeningHits(query?: m.ListScreeningHitsQuery): AsyncGenerator<m.ScreeningHit, void> {
+    return this.#list(target("GET /v1/screening-hits", "", query));
+  }
+
+  async getScreeningHit(hitId: string): Promise<m.ScreeningHit> {
+    return this.#send(target("GET /v1/screening-hits/{id}", hitId));
+  }
+
+  async decideScreeningHit(hitId: string, decision: m.NewHitDecision): Promise<m.ScreeningHit> {
+    return this.#send({ ...target("POST /v1/screening-hits/{id}/decisions", hitId), body: structuredClone(decision) });
+  }
+
   /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
   async createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook> {
     return this.#once(target("POST /v1/webhooks"), key, webhook);
