@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 39] = [
+const LAYERS: [(&str, u8); 40] = [
     ("tributary-types", 0),
     ("tributary-files", 0),
     ("tributary-keys", 1),
@@ -27,6 +27,7 @@ const LAYERS: [(&str, u8); 39] = [
     ("tributary-service", 4),
     ("tributary-database", 4),
     ("tributary-screening", 4),
+    ("tributary-alerts", 4),
     ("tributary-testnet", 4),
     ("tributary-verifier", 4),
     ("tributary-warehouse", 5),

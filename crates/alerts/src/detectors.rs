@@ -1,0 +1,146 @@
+//! Decides which payments the window keeps, and which patterns each of them can complete.
+
+use tributary_chain::operation::AssetEntry;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, AccountId, Amount, BlockHeight, ChainId, PaymentKind, TimeMs};
+
+use crate::alert::{Alert, Evidence, Pattern};
+use crate::quiet::{Quiet, QuietAccounts};
+use crate::window::{Kept, Side, Window};
+use crate::{cycles, patterns};
+
+/// A count or length of 0 switches its pattern off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Rules {
+    pub window_ms: u64,
+    pub payments_max: usize,
+    pub payers: usize,
+    pub below_percent: u8,
+    pub below_count: usize,
+    pub pass_ms: u64,
+    pub pass_percent: u8,
+    pub cycle_length_max: usize,
+}
+
+/// A payment that has reached its payee, with the amounts that hold for it.
+#[derive(Debug, Clone, Copy)]
+pub struct Observation<'a> {
+    pub payment: &'a Payment,
+    pub time: TimeMs,
+    pub block: (ChainId, BlockHeight),
+    pub asset: &'a AssetEntry,
+    pub limits: &'a [Amount],
+    /// Smaller sums may pass through an account.
+    pub pass_min: Amount,
+}
+
+pub struct Detectors {
+    rules: Rules,
+    window: Window,
+    quiet: QuietAccounts,
+}
+
+impl Detectors {
+    /// `quiet` is what [`Detectors::quiet`] has returned before a restart.
+    #[must_use]
+    pub fn new(rules: Rules, quiet: &[Quiet]) -> Self {
+        let mut accounts = QuietAccounts::default();
+        quiet.iter().for_each(|it| accounts.add(*it));
+        Self { rules, window: Window::new(rules.window_ms, rules.payments_max), quiet: accounts }
+    }
+
+    /// For a payment whose alerts were raised before a restart.
+    pub fn remember(&mut self, seen: &Observation<'_>) {
+        self.keep(seen);
+    }
+
+    /// The alerts whose pattern this payment completes.
+    pub fn detect(&mut self, seen: &Observation<'_>) -> Vec<Alert> {
+        let Some(kept) = self.keep(seen) else { return Vec::new() };
+        let (Evidence { payer, payee, .. }, window, rules) =
+            (kept.payment, &self.window, &self.rules);
+        let mut alerts = Vec::new();
+        let mut check = |pattern, account: AccountId, find: &dyn Fn() -> Option<Vec<Evidence>>| {
+            if !self.quiet.has(account, pattern) {
+                alerts.extend(find().map(|it| Alert::new(pattern, account, seen.asset, it)));
+            }
+        };
+        let is_customer = |account: AccountId| account.class() == AccountClass::User;
+        if rules.payers > 0 && kept.is_income() && is_customer(payee) {
+            check(Pattern::ManyPayers, payee, &|| patterns::many_payers(window, payee, rules));
+        }
+        if kept.is_below_limit {
+            let account = if kept.kind == PaymentKind::Issue { payee } else { payer };
+            check(Pattern::BelowLimit, account, &|| patterns::below_limit(window, account, rules));
+        }
+        for account in [payer, payee].into_iter().filter(|it| rules.pass_ms > 0 && is_customer(*it))
+        {
+            check(Pattern::PassThrough, account, &|| {
+                patterns::pass_through(window, account, rules, seen.pass_min)
+            });
+        }
+        if kept.kind == PaymentKind::Transfer
+            && let Some(cycle) = cycles::find(window, kept.payment, rules.cycle_length_max)
+        {
+            cycle.iter().for_each(|it| check(Pattern::Cycle, it.payer, &|| Some(cycle.clone())));
+        }
+        let until = self.window.now.plus_ms(self.rules.window_ms);
+        for alert in &mut alerts {
+            alert.limit = self.limit_above(seen).filter(|_| alert.pattern == Pattern::BelowLimit);
+            self.quiet.add(Quiet {
+                pattern: alert.pattern,
+                account: alert.account,
+                until,
+                block: seen.block,
+            });
+        }
+        alerts
+    }
+
+    #[must_use]
+    pub fn quiet(&self) -> Vec<Quiet> {
+        self.quiet.all.iter().copied().collect()
+    }
+
+    #[must_use]
+    pub fn payment_count(&self) -> usize {
+        self.window.len()
+    }
+
+    /// How many payments have left the window early, because it was full.
+    #[must_use]
+    pub const fn dropped_count(&self) -> u64 {
+        self.window.dropped
+    }
+
+    /// `None` for a payment that can be part of no pattern, as most purchases are.
+    fn keep(&mut self, seen: &Observation<'_>) -> Option<Kept> {
+        self.window.advance(seen.time);
+        self.quiet.advance(self.window.now);
+        let Payment { id, kind, debit: payer, credit: payee, amount, .. } = *seen.payment;
+        let payment = Evidence { id, payer, payee, amount, time: seen.time };
+        let kept = Kept { payment, kind, is_below_limit: self.limit_above(seen).is_some() };
+        // A customer's income and purchases are on one chain, so the income is seen first.
+        let follows_income = || {
+            let is_fresh = |it: &Kept| seen.time.since_ms(it.payment.time) < self.rules.pass_ms;
+            self.window.of(payer, Side::Received).any(|it| it.is_income() && is_fresh(it))
+        };
+        let is_needed = match kind {
+            PaymentKind::Refund => false,
+            PaymentKind::Transfer | PaymentKind::Payout => true,
+            PaymentKind::Issue => kept.is_below_limit,
+            PaymentKind::Payment | PaymentKind::Redeem => kept.is_below_limit || follows_income(),
+        };
+        is_needed.then(|| self.window.add(kept)).map(|()| kept)
+    }
+
+    /// The limit that the amount is just below. An amount at the limit counts too.
+    fn limit_above(&self, seen: &Observation<'_>) -> Option<Amount> {
+        let margin =
+            |limit: Amount| limit.get().saturating_mul(self.rules.below_percent.into()) / 100;
+        let is_near = |limit: &Amount| {
+            limit.checked_sub(seen.payment.amount).is_some_and(|it| it.get() <= margin(*limit))
+        };
+        seen.limits.iter().copied().find(is_near).filter(|_| self.rules.below_count > 0)
+    }
+}

@@ -1,0 +1,22 @@
+//! Layer 4: finds patterns of money laundering in a stream of payments, and hands the alerts on.
+//!
+//! ```text
+//! observer: payments ──▶ window ──▶ patterns ──▶ journal ──▶ store ──▶ gateway: inbox ──▶ database
+//! ```
+//!
+//! [`Detectors`] have no IO and no clock. The reasons for the design are in docs/adr/45-alerts.md.
+
+mod alert;
+
+mod cycles;
+mod detectors;
+mod patterns;
+mod quiet;
+mod window;
+
+mod store;
+
+pub use alert::{Alert, EVIDENCE_MAX, Evidence, Pattern};
+pub use detectors::{Detectors, Observation, Rules};
+pub use quiet::{QUIET_MAX, Quiet};
+pub use store::{Inbox, Journal, Latest, Progress, StoreError};

@@ -1,0 +1,290 @@
+//! The patterns, the way through a store, and the errors on labelled transfers.
+
+#![cfg(test)]
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use tributary_alerts::{
+    Alert, Detectors, Inbox, Journal, Observation, Pattern, Progress, Quiet, Rules,
+};
+use tributary_chain::epoch::{Cut, Epoch, Restore, ShortId};
+use tributary_chain::operation::AssetEntry;
+use tributary_objects::ObjectStore;
+use tributary_testing::needs;
+use tributary_types::PaymentKind::{Issue, Payment as Purchase, Refund, Transfer};
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountClass, AccountId, Amount, AssetId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId,
+    PaymentKind, Reference, Slot, TimeMs,
+};
+
+const MINUTE_MS: u64 = 60_000;
+const DAY: u64 = 1_440;
+const RULES: Rules = Rules {
+    window_ms: DAY * MINUTE_MS,
+    payments_max: 1_000,
+    payers: 3,
+    below_percent: 10,
+    below_count: 3,
+    pass_ms: 60 * MINUTE_MS,
+    pass_percent: 10,
+    cycle_length_max: 4,
+};
+
+/// Kind, payer, payee, amount and minute. An `m` begins a merchant's name, and an `x` one at institution 2.
+type Row<'a> = (PaymentKind, &'a str, &'a str, u128, u64);
+
+fn account(name: &str) -> AccountId {
+    let class = if name.starts_with('m') { AccountClass::Hf } else { AccountClass::User };
+    let institution = InstitutionId::new(if name.starts_with('x') { 2 } else { 1 });
+    AccountId::named(
+        class,
+        institution,
+        &name.parse().expect("a name"),
+        Slot::new(0).expect("a slot"),
+    )
+}
+
+fn observe<T>(
+    (kind, payer, payee, amount, minute): Row<'_>,
+    take: impl FnOnce(&Observation<'_>) -> T,
+) -> T {
+    let asset = AssetEntry { id: AssetId::new(1), code: "GBP".parse().expect("a code"), scale: 2 };
+    let (time, debit, credit) = (TimeMs::new(minute * MINUTE_MS), account(payer), account(payee));
+    let (id, amount, reference) =
+        (PaymentId::new(time, [1; 10]), Amount::new(amount), Reference::default());
+    let payment = Payment { id, kind, debit, credit, amount, asset: asset.id, reference };
+    let (block, limits) = ((ChainId::new(1), BlockHeight::new(minute)), &[Amount::new(1_000)]);
+    take(&Observation {
+        payment: &payment,
+        time,
+        block,
+        asset: &asset,
+        limits,
+        pass_min: Amount::new(100),
+    })
+}
+
+fn detect(detectors: &mut Detectors, rows: &[Row<'_>]) -> Vec<Alert> {
+    rows.iter().flat_map(|row| observe(*row, |it| detectors.detect(it))).collect()
+}
+
+#[track_caller]
+fn check(rows: &[Row<'_>], expected: &[(Pattern, &str)]) -> Vec<Alert> {
+    let alerts = detect(&mut Detectors::new(RULES, &[]), rows);
+    let mut found: Vec<_> = alerts.iter().map(|it| (it.pattern, it.account)).collect();
+    let mut expected: Vec<_> = expected.iter().map(|it| (it.0, account(it.1))).collect();
+    found.sort();
+    expected.sort();
+    assert_eq!(found, expected);
+    alerts
+}
+
+#[test]
+fn many_payers_alert_once_in_a_window_and_never_for_a_merchant() {
+    let to = |kind, payee, minutes: [u64; 4]| {
+        [0, 1, 2, 3].map(|it| (kind, ["a", "b", "c", "d"][it], payee, 5, minutes[it]))
+    };
+    let alert = [(Pattern::ManyPayers, "z")];
+    assert_eq!(check(&to(Transfer, "z", [1, 2, 3, 4]), &alert)[0].payments.len(), 3);
+    check(
+        &[[1, 2, 3, 4], [1, 2, 3, 4].map(|it| it + 2 * DAY)]
+            .map(|it| to(Transfer, "z", it))
+            .concat(),
+        &[alert[0]; 2],
+    );
+    check(&to(Transfer, "z", [0, 1, DAY + 1, DAY + 2]), &[]);
+    check(&[(Transfer, "a", "z", 5, 1); 5], &[]);
+    for (kind, payee) in [(Purchase, "m"), (Transfer, "m"), (Refund, "z")] {
+        check(&to(kind, payee, [1, 2, 3, 4]), &[]);
+    }
+}
+
+#[test]
+fn amounts_just_below_a_limit_count_with_deposits() {
+    let rows = |last| {
+        [(Issue, "i", "a", 900, 1), (Purchase, "a", "m", 1_000, 2), (Transfer, "a", "b", last, 3)]
+    };
+    assert_eq!(check(&rows(999), &[(Pattern::BelowLimit, "a")])[0].limit, Some(Amount::new(1_000)));
+    check(&rows(899), &[]);
+    check(&rows(1_001), &[]);
+}
+
+#[test]
+fn money_passes_through_if_about_the_same_sum_soon_goes_to_others() {
+    let (income, alert) = ((Transfer, "a", "b", 500, 100), [(Pattern::PassThrough, "b")]);
+    let parts = [income, (Transfer, "b", "c", 250, 101), (Purchase, "b", "m", 200, 102)];
+    assert_eq!(check(&parts, &alert)[0].payment_count, 3);
+    let out = (Transfer, "b", "c", 500, 101);
+    assert_eq!(check(&[out, income], &alert), check(&[income, out], &alert));
+    for (payee, amount, minute) in
+        [("c", 449, 101), ("c", 551, 101), ("a", 500, 101), ("c", 500, 160), ("c", 500, 99)]
+    {
+        check(&[income, (Transfer, "b", payee, amount, minute)], &[]);
+    }
+    check(&[(Issue, "i", "b", 500, 100), out], &[]);
+    check(&[(Transfer, "a", "b", 99, 1), (Transfer, "b", "c", 99, 2)], &[]);
+}
+
+#[test]
+fn a_cycle_is_found_in_any_order_and_shows_no_payment_between_other_institutions() {
+    let cycle = |names: &[&'static str], minutes: &[u64]| -> Vec<Row<'static>> {
+        (0..names.len())
+            .map(|it| (Transfer, names[it], names[(it + 1) % names.len()], 5, minutes[it]))
+            .collect()
+    };
+    let (mut rows, mut ids) = (cycle(&["a", "x1", "x2"], &[1, 2, 3]), BTreeSet::new());
+    for _ in 0..3 {
+        rows.rotate_left(1);
+        for alert in check(&rows, &["a", "x1", "x2"].map(|it| (Pattern::Cycle, it))) {
+            let shown = if alert.account == account("a") { 2 } else { 3 };
+            assert_eq!((alert.payment_count, alert.payments.len()), (3, shown));
+            ids.insert(alert.id);
+        }
+    }
+    assert_eq!(ids.len(), 3);
+    check(&cycle(&["a", "b", "c"], &[3, 2, 1]), &[]);
+    check(&cycle(&["a", "b"], &[1, 2]), &[]);
+    check(&cycle(&["a", "b", "c", "d", "e"], &[1, 2, 3, 4, 5]), &[]);
+}
+
+#[test]
+fn a_full_window_drops_its_oldest_payments_and_keeps_no_plain_purchase() {
+    let mut detectors = Detectors::new(Rules { payments_max: 2, ..RULES }, &[]);
+    assert_eq!(detect(&mut detectors, &["a", "b", "c"].map(|it| (Transfer, it, "z", 5, 1))), []);
+    detect(&mut detectors, &[(Purchase, "q", "m", 5, 2)]);
+    assert_eq!((detectors.payment_count(), detectors.dropped_count()), (2, 1));
+}
+
+#[test]
+fn a_restart_after_any_payment_raises_the_same_alerts() {
+    let names = ["a", "b", "c", "d", "e"];
+    let row = |it: usize| {
+        (Transfer, names[it % 5], names[(it + 1 + it * it % 4) % 5], 950, it as u64 * 59)
+    };
+    let rows: Vec<_> = (0..80).map(row).collect();
+    let all = detect(&mut Detectors::new(Rules { payers: 2, ..RULES }, &[]), &rows);
+    assert!(Pattern::ALL.iter().all(|pattern| all.iter().any(|it| it.pattern == *pattern)));
+    for stop in 1..rows.len() {
+        let mut first = Detectors::new(Rules { payers: 2, ..RULES }, &[]);
+        let before = detect(&mut first, &rows[..stop]);
+        let mut second = Detectors::new(Rules { payers: 2, ..RULES }, &first.quiet());
+        let window = rows[..stop].iter().filter(|it| it.4 + DAY >= rows[stop - 1].4);
+        window.for_each(|row| observe(*row, |it| second.remember(it)));
+        assert_eq!([before, detect(&mut second, &rows[stop..])].concat(), all);
+    }
+}
+
+#[test]
+fn a_commit_reaches_each_institution_once_although_its_writer_was_killed() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = ObjectStore::open(&folder.path().into()).unwrap();
+    let open = |since| Journal::open(store.clone(), Hash::ZERO, TimeMs::new(since)).unwrap();
+    let inbox = |number| Inbox {
+        store: store.clone(),
+        cluster: Hash::ZERO,
+        institution: InstitutionId::new(number),
+    };
+    let rows =
+        ["z", "x"].map(|payee| ["a", "b", "c"].map(|it| (Transfer, it, payee, 5, 1))).concat();
+    let alerts = check(&rows, &["z", "x"].map(|it| (Pattern::ManyPayers, it)));
+    let mut journal = open(7);
+    let heights = [(ChainId::new(1), BlockHeight::new(9))].into();
+    let progress = Progress { heights, ..journal.progress().clone() };
+    journal.commit(progress.clone(), &alerts).unwrap();
+    assert_eq!(inbox(1).latest().unwrap(), None);
+    for _ in 0..2 {
+        assert_eq!(open(8).progress(), &progress);
+        for (number, alert) in (1..).zip(&alerts) {
+            let latest = inbox(number).latest().unwrap().unwrap();
+            assert_eq!(latest.number, 1);
+            assert_eq!(
+                inbox(number).alerts(latest.series, 1).unwrap(),
+                std::slice::from_ref(alert)
+            );
+        }
+    }
+    let other = "01".repeat(32).parse().unwrap();
+    assert!(Journal::open(store.clone(), other, TimeMs::new(1)).is_err());
+    assert!(Inbox { cluster: other, ..inbox(1) }.latest().is_err());
+}
+
+#[test]
+fn a_restore_takes_the_progress_back_to_its_cut_once() {
+    let (chain, height, time) = (ChainId::new(1), BlockHeight::new, TimeMs::new(1));
+    let quiet = |at| Quiet {
+        pattern: Pattern::Cycle,
+        account: account("a"),
+        until: time,
+        block: (chain, height(at)),
+    };
+    let mut progress = Progress {
+        heights: [(chain, height(9))].into(),
+        quiet: vec![quiet(5), quiet(6)],
+        ..Progress::default()
+    };
+    let restore =
+        Restore { backup: ShortId(1), cuts: vec![Cut { chain, height: height(5), time }] };
+    let epochs = Epoch::append(&[], restore, Hash::ZERO, time);
+    progress.follow_restores(&epochs);
+    assert_eq!((progress.heights[&chain], &progress.quiet[..]), (height(5), &[quiet(5)][..]));
+    progress.heights.insert(chain, height(8));
+    progress.follow_restores(&epochs);
+    assert_eq!(progress.heights[&chain], height(8));
+}
+
+/// The labels can be told from the amounts, so all transfers get the same one. A step counts as a day.
+#[test]
+fn errors_on_labelled_transfers() {
+    let Some(folder) = needs::shared("data/consortium/aml") else { return };
+    let [nodes, transfers] = ["nodes.csv", "transactions.csv"]
+        .map(|it| std::fs::read_to_string(folder.join(it)).unwrap());
+    let table = |text: &str| {
+        Vec::from_iter(
+            text.lines().skip(1).map(|it| Vec::from_iter(it.split(',').map(str::to_owned))),
+        )
+    };
+    let labelled: BTreeSet<_> =
+        table(&nodes).iter().filter(|it| it[1] == "1").map(|it| account(&it[0])).collect();
+    let transfers = table(&transfers);
+    let rows = transfers.iter().filter(|it| it[0] != it[1]);
+    let rows: Vec<_> = rows
+        .map(|it| (Transfer, &*it[0], &*it[1], 1, it[3].parse::<u64>().unwrap() * DAY))
+        .collect();
+    let measure = |pattern: Pattern, days: u64, size: usize| {
+        let (payers, cycle_length_max) =
+            if pattern == Pattern::Cycle { (0, size) } else { (size, 0) };
+        let rules = Rules {
+            window_ms: days * DAY * MINUTE_MS,
+            payments_max: 1_000_000,
+            payers,
+            cycle_length_max,
+            pass_ms: 0,
+            ..RULES
+        };
+        let began = Instant::now();
+        let flagged: BTreeSet<_> =
+            detect(&mut Detectors::new(rules, &[]), &rows).iter().map(|it| it.account).collect();
+        let (right, count) = (flagged.intersection(&labelled).count(), flagged.len());
+        let (precision, recall) =
+            (right as f64 / count as f64, right as f64 / labelled.len() as f64);
+        println!(
+            "{pattern:?} {size}, {days} days: {right} of {count}, precision {precision:.2}, recall {recall:.3}, {:?}",
+            began.elapsed()
+        );
+        (right, count)
+    };
+    assert_eq!((labelled.len(), rows.len()), (1_804, 120_543));
+    // The data's own baseline, which other code has computed. Its seven steps include both ends.
+    assert_eq!(measure(Pattern::ManyPayers, 8, 6), (187, 500));
+    for (pattern, days, size) in [
+        (Pattern::ManyPayers, 1, 10),
+        (Pattern::ManyPayers, 7, 10),
+        (Pattern::Cycle, 1, 6),
+        (Pattern::Cycle, 7, 6),
+        (Pattern::Cycle, 30, 6),
+    ] {
+        measure(pattern, days, size);
+    }
+}
