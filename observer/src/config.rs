@@ -22,6 +22,8 @@ use tributary_objects::Location;
 use tributary_service::settings::{Settings, SettingsError, resolve};
 use tributary_service::tls::TlsPaths;
 
+use crate::alerts::settings::AlertSettings;
+
 /// A member's observer asks for the proofs of one second at once.
 const PROOFS_PER_SECOND_MAX: u32 = 1_000;
 
@@ -69,6 +71,9 @@ pub struct ObserverConfig {
     /// not wait for a backup, because the nodes have the same blocks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packs: Option<PackSettings>,
+    /// Looks for patterns of money laundering. It needs an auditor's certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<AlertSettings>,
 }
 
 const fn warehouse_commit_ms_default() -> u64 {
@@ -82,6 +87,7 @@ impl Settings for ObserverConfig {
         }
         self.warehouse = self.warehouse.as_ref().map(|store| store.relative_to(base));
         self.packs.iter_mut().for_each(|packs| packs.resolve_paths(base));
+        self.alerts.iter_mut().for_each(|alerts| alerts.store = alerts.store.relative_to(base));
         self.tls.resolve_paths(base);
     }
 
@@ -91,6 +97,7 @@ impl Settings for ObserverConfig {
             return Err(SettingsError::Invalid { key, reason });
         }
         self.packs.iter().try_for_each(PackSettings::validate)?;
+        self.alerts.iter().try_for_each(AlertSettings::validate)?;
         if self.proofs_per_second.is_some_and(|it| !(1..=PROOFS_PER_SECOND_MAX).contains(&it)) {
             let reason = format!("must be from 1 to {PROOFS_PER_SECOND_MAX}");
             return Err(SettingsError::Invalid { key: "proofs_per_second".to_owned(), reason });

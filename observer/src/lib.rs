@@ -2,9 +2,10 @@
 //! answers reads, so that reports need not load the validators.
 //!
 //! `tributary_host::observer` does that work. This crate has its settings ([`config`]), its metrics
-//! ([`metric`]) and its program ([`program`]), and [feeds](feed) the warehouse. `member` is the observer
-//! of an institution without an auditor's rights, which executes nothing.
+//! ([`metric`]) and its program ([`program`]), [feeds](feed) the warehouse, and raises [`alerts`].
+//! `member` is the observer of an institution without an auditor's rights, which executes nothing.
 
+pub mod alerts;
 pub mod config;
 pub mod feed;
 mod member;

@@ -17,7 +17,7 @@ use tributary_service::{
 };
 use tributary_transport::{Credentials, Role, UnixSockets};
 
-use crate::{ObserverConfig, feed, member, metric};
+use crate::{ObserverConfig, alerts, feed, member, metric};
 
 /// How long the other threads may take to end after one has failed.
 const STOP_WAIT: Duration = Duration::from_secs(20);
@@ -38,6 +38,9 @@ fn run(arguments: &ServiceArgs) -> Result<()> {
     ensure!(identity.name == config.name, "the certificate is of {identity}, not {}", config.name);
     let (setup, http) = match identity.role {
         Role::Auditor => read_files(&config, credentials)?,
+        Role::Institution(_) if config.alerts.is_some() => {
+            bail!("`[alerts]` needs an auditor's certificate, and this one is of {identity}")
+        }
         Role::Institution(own) => return member::run(&config, (own, credentials), arguments.check),
         _ => bail!("the certificate is of {identity}, but must be an auditor's or a front-end's"),
     };
@@ -54,6 +57,7 @@ fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setu
     let genesis = load_genesis(&config.genesis)?;
     data_dir::check_cluster(&config.data_dir, &genesis.hash())?;
     config.packs.iter().try_for_each(|packs| packs.open().map(drop))?;
+    config.alerts.iter().try_for_each(|alerts| alerts.check(&genesis.assets))?;
     let what = "an observer with an auditor's certificate";
     ensure!(
         config.routers.is_empty() && config.proofs_per_second.is_none(),
@@ -112,6 +116,11 @@ async fn serve(
         let (observed, interval) =
             (running.observed(), Duration::from_millis(config.warehouse_commit_ms));
         supervisor.thread("warehouse", move || feed::run(&observed, &store, interval))?;
+    }
+    if let Some(settings) = config.alerts.clone() {
+        telemetry::describe_metrics(alerts::HELP);
+        let (observed, store) = (running.observed(), ObjectStore::open(&settings.store)?);
+        supervisor.thread("alerts", move || alerts::run(&observed, &store, &settings))?;
     }
     tokio::select! {
         signal = stop_signal() => {

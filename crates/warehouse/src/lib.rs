@@ -41,6 +41,7 @@ pub use error::{Finding, WarehouseError};
 pub use manifest::entry::{Head, Scope};
 pub use manifest::state::Summary;
 pub use reader::{TableFile, Warehouse};
+pub use rows::block::completed_payments;
 pub use rows::outcomes::Stage;
 pub use table::{Column, ColumnKind, Table};
 pub use verify::report::Report;

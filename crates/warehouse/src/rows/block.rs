@@ -12,6 +12,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{BlockHeight, ChainId, Encode as _, Hash, PaymentRecord, TimeMs};
 
 use super::deliveries::{Delivered, Messages, Received};
+use super::movements::Effect;
 use super::operations::OperationOutcome;
 use super::outcomes::{Outcome, Stage};
 use super::place::Place;
@@ -26,6 +27,21 @@ pub(crate) struct BlockRows {
     pub(crate) outcomes: Vec<Outcome>,
     pub(crate) operations: Vec<OperationOutcome>,
     documents: Vec<(Payment, DocumentFingerprint)>,
+}
+
+/// The payments that have reached their payee in this block. Over all chains each comes once, as its credit
+/// does in `movements`. `None` if the outcomes are not those of the body.
+#[must_use]
+pub fn completed_payments(
+    block: (&Header, &Body, &BlockOutcomes),
+    cluster: &Hash,
+) -> Option<Vec<Payment>> {
+    let rows = BlockRows::of(block, cluster, &mut Received::new())?;
+    let completed = |outcome: &Outcome| {
+        let payment = outcome.record.parse().ok()?;
+        matches!(outcome.effect(payment.kind), Effect::Both | Effect::Credit).then_some(payment)
+    };
+    Some(rows.outcomes.iter().filter_map(completed).collect())
 }
 
 impl BlockRows {
