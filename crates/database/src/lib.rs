@@ -5,6 +5,7 @@
 //! queries of some tables, which a file in `migrations/` creates.
 
 pub mod access;
+pub mod alerts;
 pub mod index;
 pub mod names;
 pub mod screening;

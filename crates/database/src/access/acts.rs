@@ -69,7 +69,10 @@ impl Database {
             .await?;
         let erase =
             sql!("UPDATE screening_hits SET decided_by = ? WHERE decided_by = ?", ERASED, name);
-        let decided = self.execute(erase).await?;
+        let mut decided = self.execute(erase).await?;
+        decided += self
+            .execute(sql!("UPDATE alerts SET decided_by = ? WHERE decided_by = ?", ERASED, name))
+            .await?;
         self.scrub().await?;
         Ok(by + about + decided)
     }

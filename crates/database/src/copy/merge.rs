@@ -9,6 +9,7 @@ pub(super) const LEFT_OUT: [&str; 2] = ["database_owner", "webhook_copies"];
 
 /// For each table: when the arriving row, `excluded`, replaces the row `kept`.
 pub(super) const REPLACES: &[(&str, &str)] = &[
+    ("alerts", "(excluded.is_closed, excluded.has_blocked) > (kept.is_closed, kept.has_blocked)"),
     ("api_keys", "excluded.revoked IS NOT NULL AND kept.revoked IS NULL"),
     ("people", "excluded.removed IS NOT NULL AND kept.removed IS NULL"),
     ("profiles", "(excluded.erased, excluded.origin) > (kept.erased, kept.origin)"),

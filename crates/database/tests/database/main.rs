@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod access;
+mod alerts;
 mod base;
 mod index;
 mod names;
