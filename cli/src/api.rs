@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use tributary_gateway::GatewaySettings;
 use tributary_gateway::settings::{HttpsFiles, IndexSettings, IpNet, WebhookSettings};
+use tributary_objects::Location;
 
 use crate::api_keys::KeysCommand;
 use crate::cluster::layout::Layout;
@@ -38,6 +39,9 @@ pub struct ServeArguments {
     /// Let API keys with the scope govern propose and vote on the pages, with this governing key.
     #[arg(long, value_name = "FILE")]
     governing_key: Option<PathBuf>,
+    /// Fetch alerts from this directory or bucket. By default from DIR/alerts, if that exists.
+    #[arg(long, value_name = "STORE")]
+    alerts: Option<Location>,
     /// Neither write nor read the index of payments.
     #[arg(long)]
     no_index: bool,
@@ -54,6 +58,7 @@ impl ServeArguments {
             https,
             index: IndexSettings { enabled: !self.no_index, ..IndexSettings::default() },
             governing_key: self.governing_key,
+            alerts: self.alerts.or_else(|| local_alerts(root)),
             ..local_settings(root, self.listen, self.allow_webhooks)
         }
     }
@@ -73,8 +78,14 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         api_key_grace_seconds: None,
         acts_retention_days: None,
         texts_retention_days: None,
+        alerts: None,
         index: IndexSettings::default(),
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),
     }
+}
+
+/// The store that `cluster up --alerts` has made.
+pub fn local_alerts(root: &Path) -> Option<Location> {
+    Some(Layout::new(root).alerts()).filter(|it| it.is_dir()).map(Location::Directory)
 }

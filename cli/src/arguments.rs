@@ -32,6 +32,7 @@ use crate::commands::signatures::SignArguments;
 use crate::commands::texts::EraseArguments;
 use crate::commands::users::AccountsCommand;
 use crate::commands::verify::ProofsCommand;
+use crate::compliance::alerts::AlertsArguments;
 use crate::compliance::hits::HitsCommand;
 use crate::compliance::screen::ScreenArguments;
 use crate::deploy::DeployCommand;
@@ -164,6 +165,8 @@ pub enum UserCommand {
     /// List the hits of screening, and confirm or dismiss them.
     #[command(subcommand)]
     Hits(HitsCommand),
+    /// List and follow the observer's alerts about your accounts, and close them.
+    Alerts(AlertsArguments),
     /// Check the books of all chains together. The exit code is 1 if money is missing.
     Books,
     /// Show what institutions owe each other, limit it by their cover, and settle it in windows.

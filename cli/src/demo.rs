@@ -45,6 +45,7 @@ pub async fn run(once: bool, engine: EngineKind) -> Result<()> {
         institutions: Vec::new(),
         charter: None,
         warehouse: true,
+        alerts: false,
     };
     print_line!(
         "Starting 3 user chains and the HF chain, {replicas} replicas each, in {}",

@@ -9,7 +9,7 @@ pub const GROUPS: [(&str, &[&str]); 12] = [
         &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
     ),
     ("Accounts", &["accounts", "merchants", "names"]),
-    ("Compliance", &["screen", "hits"]),
+    ("Compliance", &["screen", "hits", "alerts"]),
     ("Audit", &["books", "records", "proofs", "evidence", "warehouse"]),
     (
         "Institutions and access",

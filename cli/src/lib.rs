@@ -197,6 +197,7 @@ async fn execute(
         }
         UserCommand::Screen(it) => return compliance::screen::run(root, &it, format).await,
         UserCommand::Hits(it) => compliance::hits::run(&root(), it, format).await?,
+        UserCommand::Alerts(it) => compliance::alerts::run(&root(), it, format).await?,
         UserCommand::Index(it) => index::run(&root(), it, format).await?,
         UserCommand::Clearing(it) => clearing::run(&root(), it, format).await?,
         UserCommand::Reserves(it) => clearing::reserves::run(&root(), &it, format).await?,

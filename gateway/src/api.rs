@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Semaphore, watch};
+use tributary_alerts::Inbox;
 use tributary_client::Client;
 use tributary_database::Database;
 use tributary_reports::NameBook;
@@ -42,6 +43,7 @@ pub struct Api {
     pub(crate) access: Access,
     pub(crate) index_settings: IndexSettings,
     pub(crate) texts: TextStore,
+    pub(crate) alert_inbox: Option<Inbox>,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
 
@@ -52,6 +54,11 @@ impl Api {
         Ok(Arc::new(Self {
             texts: TextStore::new(&database, settings.texts_retention_days),
             index_settings: settings.index,
+            alert_inbox: settings
+                .alerts
+                .as_ref()
+                .map(|it| crate::compliance::fetch::inbox(it, client.access(), client.cluster()))
+                .transpose()?,
             access: Access::new(&database, settings),
             name_book: NameBook::of_gateway(
                 database.clone(),

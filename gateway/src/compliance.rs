@@ -1,5 +1,7 @@
 //! What the API and the pages do alike for a compliance officer.
 
+pub mod alerts;
+pub mod fetch;
 pub mod hits;
 
 use std::sync::Arc;
@@ -51,5 +53,7 @@ pub(crate) async fn run(api: Arc<Api>) {
 
 async fn count(api: &Api) -> tributary_database::Result<()> {
     metrics::gauge!("tributary_gateway_open_hits").set(api.database.open_hit_count().await? as f64);
+    metrics::gauge!("tributary_gateway_open_alerts")
+        .set(api.database.open_alert_count().await? as f64);
     Ok(())
 }

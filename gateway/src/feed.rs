@@ -1,4 +1,4 @@
-//! What a stream or a webhook follows: the events of payments, or those of clearing.
+//! What a stream or a webhook follows: the events of payments, those of clearing, or the alerts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,10 +6,13 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use tributary_client::{AccountId, AskError, Client, Epoch, EventFilter, InvalidCursor};
+use tributary_database::alerts::AlertRange;
 
 use crate::api::Api;
 use crate::clearing;
 use crate::clearing::cursor::JournalCursor;
+use crate::compliance::alerts::{self, AlertCursor, AlertEvent};
+use crate::compliance::fetch::FETCH_INTERVAL;
 use crate::event::{self, Event, Selection};
 use crate::event_types::EventTypes;
 use crate::feed_cursor::FeedCursor;
@@ -20,7 +23,7 @@ use crate::texts::FEED_WAIT;
 const EXPIRY_READ_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Feed {
-    /// It has no meaning for clearing.
+    /// It has a meaning only for payments.
     selection: Selection,
     page_events: usize,
     pub after: Cursor,
@@ -32,6 +35,7 @@ pub struct Feed {
 pub enum Cursor {
     Payments(FeedCursor),
     Clearing(JournalCursor),
+    Alerts(AlertCursor),
 }
 
 pub struct News {
@@ -88,6 +92,10 @@ impl Feed {
                 api.newest.may_be_after(client, &after.chains, filter.chain).await
                     || types.has_expiries() && self.last_read.elapsed() >= EXPIRY_READ_INTERVAL
             }
+            Cursor::Alerts(_) => {
+                tokio::time::sleep(FETCH_INTERVAL).await;
+                true
+            }
             Cursor::Clearing(_) => {
                 tokio::time::sleep(JOURNAL_READ_INTERVAL).await;
                 true
@@ -116,6 +124,17 @@ impl Feed {
                 let lacks_texts = page.events.iter().any(Event::lacks_texts);
                 let events = page.events.into_iter().map(Message::from).collect();
                 News { events, restores: page.restores, lacks_texts }
+            }
+            Cursor::Alerts(after) => {
+                let page =
+                    alerts::list(&api.database, None, AlertRange::After(after.0), self.page_events);
+                // Only webhooks follow alerts. They log any error, and read again.
+                let page = Box::pin(page).await.map_err(|it| AskError::Refused(it.to_string()))?;
+                *after = page.last().map_or(*after, |it| it.cursor);
+                self.has_more = page.len() == self.page_events;
+                let events = page.into_iter().map(AlertEvent::from);
+                let events = events.map(|it| Message::new(&it.id, it.r#type, &it.cursor, &it));
+                News { events: events.collect(), restores: Vec::new(), lacks_texts: false }
             }
             Cursor::Clearing(after) => {
                 let page =
@@ -152,6 +171,7 @@ impl fmt::Display for Cursor {
         match self {
             Self::Payments(cursor) => cursor.fmt(f),
             Self::Clearing(cursor) => cursor.fmt(f),
+            Self::Alerts(cursor) => cursor.fmt(f),
         }
     }
 }
@@ -162,6 +182,8 @@ impl FromStr for Cursor {
     fn from_str(text: &str) -> Result<Self, InvalidCursor> {
         if text.starts_with(JournalCursor::PREFIX) {
             text.parse().map(Self::Clearing)
+        } else if text.starts_with(AlertCursor::PREFIX) {
+            text.parse().map(Self::Alerts)
         } else {
             text.parse().map(Self::Payments)
         }

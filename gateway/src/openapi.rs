@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
+use crate::compliance::alerts::AlertEvent;
 use crate::problem::{self, Document};
 use crate::routes;
 
@@ -17,7 +18,7 @@ use crate::routes;
                        in minor units.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
-    components(schemas(Document))
+    components(schemas(Document, AlertEvent))
 )]
 pub struct Head;
 

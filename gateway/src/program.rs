@@ -41,6 +41,8 @@ const METRICS: &[(&str, &str)] = &[
     ),
     ("tributary_gateway_lost_references_total", "Texts of references for which there was no room."),
     ("tributary_gateway_open_hits", "Hits of screening that wait for a decision."),
+    ("tributary_gateway_open_alerts", "Alerts that are not closed."),
+    ("tributary_gateway_alert_failures_total", "Attempts to fetch alerts that have failed."),
     ("tributary_clearing_cover", "The institution's cover, in units of the currency."),
     ("tributary_clearing_position", "What the others owe it. A debt is negative."),
     ("tributary_clearing_headroom", "What it can still pay to other institutions."),

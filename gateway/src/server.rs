@@ -167,6 +167,7 @@ fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     tasks.spawn(crate::access::run(Arc::clone(api)));
     tasks.spawn(crate::texts::run(Arc::clone(api)));
     tasks.spawn(crate::compliance::run(Arc::clone(api)));
+    tasks.spawn(crate::compliance::fetch::run(Arc::clone(api)));
     tasks
 }
 

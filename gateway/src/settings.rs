@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 pub use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use tributary_database::index::Retention;
+use tributary_objects::Location;
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 
 // The page of settings is generated from numbers in this crate.
@@ -69,6 +70,10 @@ pub struct GatewaySettings {
     /// they stay until they are erased. The least is 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub texts_retention_days: Option<u32>,
+    /// The directory or bucket to which an observer writes alerts. If it is not set, this gateway
+    /// fetches none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<Location>,
     /// The certificate for HTTPS. It is needed unless `listen` is a loopback address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
@@ -138,6 +143,7 @@ impl Settings for GatewaySettings {
         if let Some(key) = &mut self.governing_key {
             resolve_key(base, key);
         }
+        self.alerts = self.alerts.as_ref().map(|store| store.relative_to(base));
         if let Some(webhooks) = &mut self.webhooks {
             resolve(base, &mut webhooks.directory);
         }

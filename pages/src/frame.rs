@@ -45,6 +45,7 @@ pub enum Part {
     Payments,
     Customers,
     Screening,
+    Alerts,
     Explorer,
     People,
 }
@@ -102,6 +103,7 @@ impl Page<'_> {
             (Part::Payments, "/app/payments", "Payments"),
             (Part::Customers, "/app/customers", "Customers"),
             (Part::Screening, "/app/screening", "Screening"),
+            (Part::Alerts, "/app/alerts", "Alerts"),
             (Part::Explorer, "/app/explorer", "Explorer"),
             (Part::Charter, "/app/charter", "Charter"),
             (Part::Clearing, "/app/clearing", "Clearing"),
@@ -111,6 +113,7 @@ impl Page<'_> {
         let is_shown = |part| match part {
             Part::People => visit.require(Scope::Admin).is_ok(),
             Part::Screening => visit.require(Scope::Compliance).is_ok(),
+            Part::Alerts => visit.require(Scope::Alerts).is_ok(),
             Part::Clearing if !has_clearing => false,
             _ => visit.require(Scope::Read).is_ok(),
         };

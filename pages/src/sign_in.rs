@@ -21,6 +21,7 @@ const FORM_TIME_MAX: Duration = Duration::from_secs(10);
 pub async fn home(visit: Visit) -> Redirect {
     match visit.own_merchant() {
         Some(merchant) => Redirect::to(&format!("/app/merchants/{merchant}")),
+        None if visit.require(Scope::Alerts).is_ok() => Redirect::to("/app/alerts"),
         None if visit.require(Scope::Compliance).is_ok() => Redirect::to("/app/screening"),
         None if visit.require(Scope::Read).is_ok() => Redirect::to("/app/cluster"),
         None => Redirect::to("/app/cluster/access"),

@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod access;
+mod alerts;
 mod bft;
 mod clearing;
 mod database;

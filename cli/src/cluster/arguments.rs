@@ -86,6 +86,9 @@ pub struct UpArguments {
     /// Also run an observer, which writes DIR/warehouse. An existing cluster gets one too, and keeps it.
     #[arg(long)]
     pub warehouse: bool,
+    /// As --warehouse, and the observer also writes alerts to DIR/alerts.
+    #[arg(long)]
+    pub alerts: bool,
 }
 
 impl UpArguments {

@@ -45,6 +45,7 @@ fixed_paths! {
     api_keys = "api-keys",
     webhooks = "webhooks",
     warehouse = "warehouse",
+    alerts = "alerts",
     ca = "ca",
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",

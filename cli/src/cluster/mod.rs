@@ -74,7 +74,8 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     if exists && running(&layout)?.is_empty() {
         ports::replace_taken(&layout).await?;
     }
-    let lacks_resolution = arguments.warehouse && observer::add(&layout)?;
+    let lacks_resolution =
+        (arguments.warehouse || arguments.alerts) && observer::add(&layout, arguments.alerts)?;
     supervise_until_ready(&layout).await?;
     if !exists && !arguments.old_rules {
         upgrade_rules(&root).await.context("the cluster runs, but needs `rules upgrade`")?;

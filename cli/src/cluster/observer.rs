@@ -1,6 +1,7 @@
 //! The observer of a local cluster, which `cluster up --warehouse` adds.
 
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
@@ -18,11 +19,17 @@ const NAME: &str = "observer";
 
 /// Writes its files, unless the cluster has an observer. The topology is the last one, so a running
 /// supervisor starts it then. Returns whether it needs a resolution first.
-pub fn add(layout: &Layout) -> Result<bool> {
+pub fn add(layout: &Layout, has_alerts: bool) -> Result<bool> {
     let lock = File::create(layout.change_lock())?;
     lock.lock().context("cannot wait for other changes of the topology")?;
     let mut topology = Topology::load(&layout.topology())?;
-    if !topology.observers.is_empty() {
+    if let Some(first) = topology.observers.first() {
+        if has_alerts && add_alerts(layout, &first.name)? {
+            tell(&format!(
+                "If {} is running, it raises alerts from its next start on.",
+                first.name
+            ));
+        }
         return Ok(false);
     }
     let mut ports = FreePorts::default();
@@ -39,10 +46,25 @@ pub fn add(layout: &Layout) -> Result<bool> {
         let config = create::config(layout, &topology, process, shortcuts)?;
         replace(&layout.config(NAME), &config, PUBLIC_MODE)?;
     }
+    if has_alerts {
+        add_alerts(layout, NAME)?;
+    }
     fs::create_dir_all(layout.warehouse())?;
     drop(ports);
     replace(&layout.topology(), &toml::to_string_pretty(&topology)?, PUBLIC_MODE)?;
     Ok(certificates::ask_for_resolution(layout, &topology, NAME))
+}
+
+/// Returns whether the observer's settings have lacked the section.
+fn add_alerts(layout: &Layout, name: &str) -> Result<bool> {
+    let text = read(&layout.config(name))?;
+    if text.parse::<toml::Table>()?.contains_key("alerts") {
+        return Ok(false);
+    }
+    DirBuilder::new().recursive(true).mode(0o750).create(layout.alerts())?;
+    let store = Layout::new("..".as_ref()).alerts();
+    let text = format!("{text}\n[alerts]\nstore = \"{}\"\n", store.display());
+    replace(&layout.config(name), &text, PUBLIC_MODE).map(|()| true)
 }
 
 /// An observer may have years to catch up on, or an alarm. The cluster runs without it.

@@ -1,5 +1,6 @@
 //! The commands of a compliance officer.
 
+pub mod alerts;
 pub mod hits;
 mod names_file;
 pub mod screen;

@@ -21,6 +21,7 @@ mod streams;
 mod webhook_start;
 mod webhooks;
 
+mod alerts;
 mod clearing;
 mod customers;
 mod erasures;
@@ -88,6 +89,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .merge(webhooks::described())
         .merge(clearing::described())
         .merge(hits::described())
+        .merge(alerts::described())
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

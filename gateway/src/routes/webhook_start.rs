@@ -2,42 +2,51 @@
 
 use std::fmt;
 
-use tributary_client::EventFilter;
+use tributary_client::{EventFilter, TimeMs};
 
 use super::clearing;
 use super::events::{self, Start};
+use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::clearing::cursor::JournalCursor;
+use crate::compliance::alerts::AlertCursor;
 use crate::feed::Cursor;
 use crate::input::Parsed;
 use crate::problem::Problem;
 use crate::stream_start::StreamStart;
-use crate::webhooks::model::Progress;
+use crate::webhooks::model::{Progress, Source};
 
 /// `None` is now.
 pub enum WebhookStart {
     Payments(Option<StreamStart>),
     Clearing(Option<JournalCursor>),
+    AlertsAfter(AlertCursor),
+    AlertsFrom(Option<TimeMs>),
 }
 
 impl WebhookStart {
     pub fn new(
-        is_clearing: bool,
+        source: Source,
         after: Option<Parsed<Cursor>>,
         from: Option<&Parsed<Start>>,
     ) -> Result<Self, Problem> {
-        match (is_clearing, after.map(|it| it.0)) {
-            (false, None) => events::start(None, from).map(Self::Payments),
-            (false, Some(Cursor::Payments(it))) => {
+        match (source, after.map(|it| it.0)) {
+            (Source::Payments, None) => events::start(None, from).map(Self::Payments),
+            (Source::Payments, Some(Cursor::Payments(it))) => {
                 events::start(Some(&Parsed(it)), from).map(Self::Payments)
             }
-            (true, None) => clearing::events::start(None, from).map(Self::Clearing),
-            (true, Some(Cursor::Clearing(it))) => {
+            (Source::Clearing, None) => clearing::events::start(None, from).map(Self::Clearing),
+            (Source::Clearing, Some(Cursor::Clearing(it))) => {
                 clearing::events::start(Some(it), from).map(Self::Clearing)
             }
+            (Source::Alerts, None) => Ok(Self::AlertsFrom(from.and_then(|it| it.0.0))),
+            (Source::Alerts, Some(Cursor::Alerts(_))) if from.is_some() => {
+                Err(Code::InvalidRequest.because("give `after` or `from`, not both"))
+            }
+            (Source::Alerts, Some(Cursor::Alerts(it))) => Ok(Self::AlertsAfter(it)),
             _ => Err(Code::InvalidRequest
-                .because("payments and clearing each have their own cursors")
+                .because("payments and clearing each have their own cursors, and so have alerts")
                 .at("after")),
         }
     }
@@ -59,6 +68,19 @@ impl WebhookStart {
                 empty.unless_restored()?.next.to_string()
             }
             Self::Clearing(None) => JournalCursor::now(&client).await?.to_string(),
+            Self::AlertsAfter(start) => {
+                caller.require(Scope::Alerts)?;
+                if start.0 > caller.api.database.alert_number_before(None).await? {
+                    return Err(Code::InvalidRequest
+                        .because("no alert has this cursor")
+                        .at("after"));
+                }
+                start.to_string()
+            }
+            Self::AlertsFrom(time) => {
+                caller.require(Scope::Alerts)?;
+                AlertCursor(caller.api.database.alert_number_before(time).await?).to_string()
+            }
         };
         Ok(Progress { cursor, ..Progress::default() })
     }
@@ -72,6 +94,9 @@ impl fmt::Display for WebhookStart {
             Self::Clearing(Some(start)) => start.fmt(f),
             Self::Payments(None) => f.write_str("now"),
             Self::Clearing(None) => f.write_str("clearing now"),
+            Self::AlertsAfter(start) => start.fmt(f),
+            Self::AlertsFrom(Some(time)) => write!(f, "alerts from {}", time.get()),
+            Self::AlertsFrom(None) => f.write_str("alerts now"),
         }
     }
 }

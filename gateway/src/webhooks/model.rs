@@ -36,6 +36,9 @@ pub struct Definition {
     /// It gets the events of clearing, and none of payments.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub clearing: bool,
+    /// It gets the alerts, and no other events.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub alerts: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub types: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,6 +48,14 @@ pub struct Definition {
     /// Newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rotations: Vec<Rotation>,
+}
+
+/// Whose events a webhook gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    Payments,
+    Clearing,
+    Alerts,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,10 +123,24 @@ pub fn is_id(text: &str) -> bool {
     })
 }
 
+impl Source {
+    pub const fn of(clearing: bool, alerts: bool) -> Self {
+        match (clearing, alerts) {
+            (_, true) => Self::Alerts,
+            (true, false) => Self::Clearing,
+            (false, false) => Self::Payments,
+        }
+    }
+}
+
 impl Definition {
+    pub const fn source(&self) -> Source {
+        Source::of(self.clearing, self.alerts)
+    }
+
     /// Whether a gateway of release 0.2 would deliver it wrongly.
     pub fn is_extended(&self) -> bool {
-        self.clearing
+        self.source() != Source::Payments
             || self.types.is_some()
             || self.batch_size.is_some()
             || !self.rotations.is_empty()

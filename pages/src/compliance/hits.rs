@@ -73,10 +73,10 @@ pub async fn one(visit: Visit) -> Outcome {
     let content = html! {
         h1 { (name(&hit)) " resembles " bdi { (listed.name) } }
         (frame::facts(&facts))
+        p.actions { @for (step, title) in steps { a.button href={ (url(&hit)) "/" (step) } { (title) } } }
         h2 { "The list’s entry" }
         (frame::facts(&entry))
         p.prose { (listed.remarks) }
-        p.actions { @for (step, title) in steps { a.button href={ (url(&hit)) "/" (step) } { (title) } } }
     };
     Page { title: "Hit of screening", part: Part::Screening, live: Live::Never, csv: None }
         .show(&visit, &content)

@@ -1,5 +1,6 @@
 //! The queues of a compliance officer.
 
+mod alerts;
 mod hits;
 
 use std::sync::Arc;
@@ -18,6 +19,10 @@ use crate::visit::{Outcome, Site, Visit, sentence};
 pub fn routes() -> Router<Arc<Site>> {
     let act = MethodFilter::GET.or(MethodFilter::POST);
     Router::new()
+        .route("/app/alerts", get(alerts::list))
+        .route("/app/alerts/{alert}", get(alerts::one))
+        .route("/app/alerts/{alert}/close", on(act, alerts::close))
+        .route("/app/alerts/{alert}/block", on(act, alerts::block))
         .route("/app/screening", get(hits::list))
         .route("/app/screening/{hit}", get(hits::one))
         .route("/app/screening/{hit}/{state}", on(act, hits::decide))

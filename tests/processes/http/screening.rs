@@ -59,11 +59,7 @@ fn a_person_decides_each_hit_and_a_dismissed_one_stays_away_until_its_entry_chan
     cluster.says(&screen("--customers"), 0, &["1 dismissed before"]);
     cluster.says(&format!("hits show {id}"), 0, &["by key ", "born in 1990", "DOB 1960"]);
 
-    let officer = api.browser();
-    assert!(officer.page("screening?state=dismissed").contains("Борис Коваленко"));
-    assert!(officer.page(&format!("screening/{id}")).contains("DOB 1960 &lt;b&gt;"));
-    assert!(officer.page(&format!("screening/{id}/open")).contains("name=\"reason\""));
-    assert!(officer.act(&format!("screening/{id}/open?reason=%3Ci%3E")).contains("&lt;i&gt;"));
+    an_officer_reopens_it_on_the_pages(&api, id);
     cluster.says(
         &format!("hits confirm {id} --reason passport --by eve"),
         0,
@@ -85,4 +81,12 @@ fn a_person_decides_each_hit_and_a_dismissed_one_stays_away_until_its_entry_chan
     assert!(api.browser().page("screening").contains("Not allowed"));
     cluster.says("accounts erase c1", 0, &[]);
     assert!(!cluster.run(&["hits", "list", "--state", "confirmed"]).contains("Борис"));
+}
+
+fn an_officer_reopens_it_on_the_pages(api: &Api, id: &str) {
+    let officer = api.browser();
+    assert!(officer.page("screening?state=dismissed").contains("Борис Коваленко"));
+    assert!(officer.page(&format!("screening/{id}")).contains("DOB 1960 &lt;b&gt;"));
+    assert!(officer.page(&format!("screening/{id}/open")).contains("name=\"reason\""));
+    assert!(officer.act(&format!("screening/{id}/open?reason=%3Ci%3E")).contains("&lt;i&gt;"));
 }

@@ -18,7 +18,7 @@ use crate::problem::Problem;
 use crate::routes::events::{self, Start};
 use crate::routes::webhook_start::WebhookStart;
 use crate::webhooks::batch::BATCH_EVENTS_MAX;
-use crate::webhooks::model::{Definition, Stored, WebhookMaker, new_id};
+use crate::webhooks::model::{Definition, Source, Stored, WebhookMaker, new_id};
 use crate::webhooks::selection::checked_types;
 use crate::webhooks::store::Change;
 use crate::webhooks::{blocking, sender, unavailable};
@@ -39,6 +39,9 @@ pub struct NewWebhook {
     /// With `true`, it gets the events of clearing in place of those of payments.
     #[serde(default)]
     clearing: bool,
+    /// With `true`, it gets the alerts in place of the events of payments. That needs the scope `alerts`.
+    #[serde(default)]
+    alerts: bool,
     /// Only events of these types. `hold.expired` comes only if it is named here.
     #[schema(min_items = 1, example = json!(["payment.committed", "hold.expired"]))]
     types: Option<Vec<String>>,
@@ -69,7 +72,8 @@ pub async fn create_webhook(
     let webhooks = webhooks(&caller)?;
     let new = body.object::<NewWebhook>()?.checked(&caller)?;
     let filter = events::filter(&caller, new.customer, new.merchant, new.chain).await?;
-    let start = WebhookStart::new(new.clearing, new.after, new.from.as_ref())?;
+    let start =
+        WebhookStart::new(Source::of(new.clearing, new.alerts), new.after, new.from.as_ref())?;
     let request = key_use(&caller, key, start.to_string());
     let progress = start.progress(&caller, filter).await?;
     let (sender, url) = (webhooks.sender.clone(), new.url.clone());
@@ -82,6 +86,7 @@ pub async fn create_webhook(
         request,
         takes_notices: true,
         clearing: new.clearing,
+        alerts: new.alerts,
         types: new.types,
         batch_size: new.batch_size,
         maker: Some(WebhookMaker { id: caller.key().id.clone(), name: caller.key().name.clone() }),
@@ -109,6 +114,10 @@ impl NewWebhook {
             let rule = "the events of clearing have no `customer`, `merchant` or `chain`";
             return Err(Code::InvalidRequest.because(rule).at("clearing"));
         }
+        if self.alerts && (is_narrowed || self.clearing) {
+            let rule = "a webhook of alerts has no `customer`, `merchant`, `chain` or `clearing`";
+            return Err(Code::InvalidRequest.because(rule).at("alerts"));
+        }
         if self.url.len() > URL_BYTES_MAX {
             let rule = format!("it has at most {URL_BYTES_MAX} bytes");
             return Err(Code::InvalidRequest.because(rule).at("url"));
@@ -118,7 +127,7 @@ impl NewWebhook {
             return Err(Code::InvalidRequest.because(rule).at("batch_size"));
         }
         if let Some(types) = &mut self.types {
-            *types = checked_types(&caller.api, types, self.clearing)?;
+            *types = checked_types(&caller.api, types, Source::of(self.clearing, self.alerts))?;
         }
         Ok(self)
     }

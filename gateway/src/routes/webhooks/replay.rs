@@ -51,7 +51,7 @@ pub async fn replay_webhook(
     if after.is_none() && from.is_none() {
         return Err(Code::InvalidRequest.because("give `after` or `from`"));
     }
-    let start = WebhookStart::new(webhook.clearing, after, from.as_ref())?;
+    let start = WebhookStart::new(webhook.source(), after, from.as_ref())?;
     let request = key_use(&caller, key, start.to_string());
     let progress = start.progress(&caller, webhook.filter).await?;
     let (lock, mut stored) = webhooks.store.lock_one(&id, caller.deadline()).await?;

@@ -23,6 +23,9 @@ pub struct Webhook {
     /// Absent for a webhook of payments.
     #[serde(skip_serializing_if = "Option::is_none")]
     clearing: Option<bool>,
+    /// Present for a webhook of alerts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    alerts: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     types: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,6 +76,7 @@ impl Webhook {
             account: webhook.filter.account,
             chain: webhook.filter.chain,
             clearing: webhook.clearing.then_some(true),
+            alerts: webhook.alerts.then_some(true),
             types: webhook.types,
             batch_size: webhook.batch_size,
             status,
