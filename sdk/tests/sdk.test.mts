@@ -295,3 +295,13 @@ test("a marketplace keeps its words, takes a fee, refunds and withdraws", async 
   assert.equal(sdk.verifyWebhookBatch(secret!, seen[0]!.headers, seen[0]!.body)[0]?.type, "webhook.test");
   await api.deleteWebhook(webhook);
 });
+
+test("each request of a compliance officer reaches its queue", async () => {
+  const [hit, alert] = [`hit_${"0".repeat(24)}`, `alert_${"0".repeat(24)}`];
+  assert.equal((await api.screeningHits({ state: "open" }).next()).done, true);
+  assert.equal((await api.alerts({ after: "alerts_0" }).next()).done, true);
+  await assert.rejects(api.getScreeningHit(hit), /no hit/);
+  await assert.rejects(api.decideScreeningHit(hit, { state: "dismissed", reason: "another person" }), /no hit/);
+  await assert.rejects(api.getAlert(alert), /no alert/);
+  await assert.rejects(api.closeAlert(alert, { reason: "a mule", block: true }), /no alert/);
+});

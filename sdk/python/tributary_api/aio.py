@@ -342,6 +342,31 @@ class AsyncClient(AsyncCalls):
         """As `stream_events`."""
         return self._follow(target("GET /v1/clearing-events", query=query))
 
+    def screening_hits(
+        self, query: m.ListScreeningHitsQuery | None = None
+    ) -> AsyncGenerator[m.ScreeningHit, None]:
+        """Newest first, through all pages."""
+        return self._list(target("GET /v1/screening-hits", query=query))
+
+    async def get_screening_hit(self, hit_id: str) -> m.ScreeningHit:
+        return cast(m.ScreeningHit, await self._send(target("GET /v1/screening-hits/{id}", hit_id)))
+
+    async def decide_screening_hit(self, hit_id: str, decision: m.NewHitDecision) -> m.ScreeningHit:
+        request = target("POST /v1/screening-hits/{id}/decisions", hit_id)
+        return cast(m.ScreeningHit, await self._send(request, decision))
+
+    def alerts(self, query: m.ListAlertsQuery | None = None) -> AsyncGenerator[m.Alert, None]:
+        """Through all pages: newest first, or with `after` oldest first."""
+        return self._list(target("GET /v1/alerts", query=query))
+
+    async def get_alert(self, alert_id: str) -> m.Alert:
+        return cast(m.Alert, await self._send(target("GET /v1/alerts/{id}", alert_id)))
+
+    async def close_alert(self, alert_id: str, decision: m.NewAlertDecision) -> m.Alert:
+        """With `block`, it also freezes the account."""
+        request = target("POST /v1/alerts/{id}/decisions", alert_id)
+        return cast(m.Alert, await self._send(request, decision))
+
     async def create_webhook(self, webhook: m.NewWebhook, key: str | None = None) -> m.Webhook:
         """Only this reply has the `secret`. It is repeated only with an idempotency key."""
         return cast(m.Webhook, await self._send_once(target("POST /v1/webhooks"), webhook, key))

@@ -355,6 +355,18 @@ class Client(Calls):
         request = target("POST /v1/screening-hits/{id}/decisions", hit_id)
         return cast(m.ScreeningHit, self._send(request, decision))
 
+    def alerts(self, query: m.ListAlertsQuery | None = None) -> Iterator[m.Alert]:
+        """Through all pages: newest first, or with `after` oldest first."""
+        return self._list(target("GET /v1/alerts", query=query))
+
+    def get_alert(self, alert_id: str) -> m.Alert:
+        return cast(m.Alert, self._send(target("GET /v1/alerts/{id}", alert_id)))
+
+    def close_alert(self, alert_id: str, decision: m.NewAlertDecision) -> m.Alert:
+        """With `block`, it also freezes the account."""
+        request = target("POST /v1/alerts/{id}/decisions", alert_id)
+        return cast(m.Alert, self._send(request, decision))
+
     def create_webhook(self, webhook: m.NewWebhook, key: str | None = None) -> m.Webhook:
         """Only this reply has the `secret`. It is repeated only with an idempotency key."""
         return cast(m.Webhook, self._send_once(target("POST /v1/webhooks"), webhook, key))

@@ -121,6 +121,15 @@ export declare class Client {
     clearingEventPage(query?: m.ListClearingEventsQuery): Promise<m.ClearingEventList>;
     /** As `streamEvents`. */
     streamClearingEvents(query?: m.ListClearingEventsQuery, signal?: AbortSignal): AsyncGenerator<m.ClearingEvent, void>;
+    /** Newest first, through all pages. */
+    screeningHits(query?: m.ListScreeningHitsQuery): AsyncGenerator<m.ScreeningHit, void>;
+    getScreeningHit(hitId: string): Promise<m.ScreeningHit>;
+    decideScreeningHit(hitId: string, decision: m.NewHitDecision): Promise<m.ScreeningHit>;
+    /** Through all pages: newest first, or with `after` oldest first. */
+    alerts(query?: m.ListAlertsQuery): AsyncGenerator<m.Alert, void>;
+    getAlert(alertId: string): Promise<m.Alert>;
+    /** With `block`, it also freezes the account. */
+    closeAlert(alertId: string, decision: m.NewAlertDecision): Promise<m.Alert>;
     /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
     createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook>;
     webhooks(query?: m.ListWebhooksQuery): AsyncGenerator<m.Webhook, void>;

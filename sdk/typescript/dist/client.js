@@ -320,6 +320,27 @@ export class Client {
     streamClearingEvents(query, signal) {
         return this.#follow(target("GET /v1/clearing-events", "", query), signal);
     }
+    /** Newest first, through all pages. */
+    screeningHits(query) {
+        return this.#list(target("GET /v1/screening-hits", "", query));
+    }
+    async getScreeningHit(hitId) {
+        return this.#send(target("GET /v1/screening-hits/{id}", hitId));
+    }
+    async decideScreeningHit(hitId, decision) {
+        return this.#send({ ...target("POST /v1/screening-hits/{id}/decisions", hitId), body: structuredClone(decision) });
+    }
+    /** Through all pages: newest first, or with `after` oldest first. */
+    alerts(query) {
+        return this.#list(target("GET /v1/alerts", "", query));
+    }
+    async getAlert(alertId) {
+        return this.#send(target("GET /v1/alerts/{id}", alertId));
+    }
+    /** With `block`, it also freezes the account. */
+    async closeAlert(alertId, decision) {
+        return this.#send({ ...target("POST /v1/alerts/{id}/decisions", alertId), body: structuredClone(decision) });
+    }
     /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
     async createWebhook(webhook, key) {
         return this.#once(target("POST /v1/webhooks"), key, webhook);

@@ -413,6 +413,20 @@ export class Client {
     return this.#send({ ...target("POST /v1/screening-hits/{id}/decisions", hitId), body: structuredClone(decision) });
   }
 
+  /** Through all pages: newest first, or with `after` oldest first. */
+  alerts(query?: m.ListAlertsQuery): AsyncGenerator<m.Alert, void> {
+    return this.#list(target("GET /v1/alerts", "", query));
+  }
+
+  async getAlert(alertId: string): Promise<m.Alert> {
+    return this.#send(target("GET /v1/alerts/{id}", alertId));
+  }
+
+  /** With `block`, it also freezes the account. */
+  async closeAlert(alertId: string, decision: m.NewAlertDecision): Promise<m.Alert> {
+    return this.#send({ ...target("POST /v1/alerts/{id}/decisions", alertId), body: structuredClone(decision) });
+  }
+
   /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
   async createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook> {
     return this.#once(target("POST /v1/webhooks"), key, webhook);
