@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod access;
+mod alerts;
 mod bft;
 mod clearing;
 mod database;
@@ -22,6 +23,7 @@ mod people;
 mod records;
 mod refusals;
 mod replies;
+mod screening;
 mod service;
 mod signers;
 mod spellings;

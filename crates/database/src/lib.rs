@@ -5,8 +5,10 @@
 //! queries of some tables, which a file in `migrations/` creates.
 
 pub mod access;
+pub mod alerts;
 pub mod index;
 pub mod names;
+pub mod screening;
 pub mod texts;
 pub mod webhooks;
 pub mod withdrawals;
@@ -14,6 +16,7 @@ pub mod withdrawals;
 mod connection;
 mod copy;
 mod database;
+mod decision;
 mod error;
 mod folder;
 mod leases;
@@ -24,5 +27,6 @@ mod sql;
 
 pub use copy::Copied;
 pub use database::{Database, Owner};
+pub use decision::{Decision, Reason};
 pub use error::{Error, Result};
 pub use location::Location;

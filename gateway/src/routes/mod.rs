@@ -21,9 +21,11 @@ mod streams;
 mod webhook_start;
 mod webhooks;
 
+mod alerts;
 mod clearing;
 mod customers;
 mod erasures;
+mod hits;
 mod keys;
 mod merchants;
 mod records;
@@ -86,6 +88,8 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(events::list_events))
         .merge(webhooks::described())
         .merge(clearing::described())
+        .merge(hits::described())
+        .merge(alerts::described())
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

@@ -1,6 +1,6 @@
 //! Which row counts if both databases of a move have one with the same key.
 //!
-//! The target keeps its row, unless the other one says that something was revoked, erased or sent.
+//! The target keeps its row, unless the other one says that something was revoked, erased, sent or decided.
 
 use crate::sql::{Sql, sql};
 
@@ -9,11 +9,13 @@ pub(super) const LEFT_OUT: [&str; 2] = ["database_owner", "webhook_copies"];
 
 /// For each table: when the arriving row, `excluded`, replaces the row `kept`.
 pub(super) const REPLACES: &[(&str, &str)] = &[
+    ("alerts", "(excluded.is_closed, excluded.has_blocked) > (kept.is_closed, kept.has_blocked)"),
     ("api_keys", "excluded.revoked IS NOT NULL AND kept.revoked IS NULL"),
     ("people", "excluded.removed IS NOT NULL AND kept.removed IS NULL"),
     ("profiles", "(excluded.erased, excluded.origin) > (kept.erased, kept.origin)"),
     ("payment_texts", "excluded.is_erased > kept.is_erased"),
     ("reference_texts", "excluded.is_erased > kept.is_erased"),
+    ("screening_hits", "(excluded.is_erased, excluded.decided) > (kept.is_erased, kept.decided)"),
     ("withdrawals", "excluded.sent IS NOT NULL AND kept.sent IS NULL"),
 ];
 

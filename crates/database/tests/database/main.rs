@@ -3,9 +3,11 @@
 #![cfg(test)]
 
 mod access;
+mod alerts;
 mod base;
 mod index;
 mod names;
+mod screening;
 mod texts;
 mod webhooks;
 mod withdrawals;
