@@ -39,8 +39,12 @@ use crate::index::list::ListArguments;
 use crate::keys::KeysCommand;
 use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
+use crate::orders::OrdersCommand;
+use crate::orders::regulators::RegulatorsCommand;
 use crate::output::Format;
 use crate::people::PeopleCommand;
+use crate::policy::PolicyCommand;
+use crate::quotas::QuotasCommand;
 use crate::records::RecordsCommand;
 use crate::run::Role;
 use crate::status::StatusArguments;
@@ -147,7 +151,7 @@ pub enum UserCommand {
     /// Show, open, freeze, reopen or close a customer's account, or change its keys.
     #[command(subcommand)]
     Accounts(AccountsCommand),
-    /// Add your signature to a payment or a change of keys, as one of an account's signers.
+    /// Add your signature to a payment, an approval, a change of keys or a regulator's order.
     Sign(SignArguments),
     /// List, show, open or change merchants, and write their statements.
     #[command(subcommand)]
@@ -232,6 +236,18 @@ pub enum UserCommand {
     /// Show the rules of every chain, upgrade them, or set their limits.
     #[command(subcommand)]
     Rules(RulesCommand),
+    /// Write limits, fees and approvals as rules; try, publish and release them.
+    #[command(subcommand)]
+    Policy(PolicyCommand),
+    /// Appoint, dismiss or list those who may block accounts and seize money.
+    #[command(subcommand)]
+    Regulators(RegulatorsCommand),
+    /// Block an account, seize money or lift a block as a regulator; list and prove the orders.
+    #[command(subcommand)]
+    Orders(OrdersCommand),
+    /// Limit how many payments a second each institution may send.
+    #[command(subcommand)]
+    Quotas(QuotasCommand),
     /// Adopt a charter, under which no member acts alone; show it, change it, and read its log.
     #[command(subcommand)]
     Charter(CharterCommand),

@@ -11,7 +11,7 @@ use tributary_verifier::{files, fingerprint};
 /// The options of a command that can have a document.
 #[derive(Debug, Args)]
 pub struct DocumentOptions {
-    /// The document that belongs to it, such as an invoice. Only its SHA-256 fingerprint is used.
+    /// The document that belongs to it, such as an invoice or a court order. Only its SHA-256 fingerprint is used.
     #[arg(long, value_name = "FILE")]
     document: Option<PathBuf>,
     #[command(flatten)]

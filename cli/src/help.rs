@@ -3,7 +3,7 @@
 use clap::Command;
 
 /// Every listed command is in one group.
-pub const GROUPS: [(&str, &[&str]); 11] = [
+pub const GROUPS: [(&str, &[&str]); 12] = [
     (
         "Payments",
         &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
@@ -17,6 +17,7 @@ pub const GROUPS: [(&str, &[&str]); 11] = [
     ("Beside the ledger", &["database", "index"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),
+    ("Limits and orders", &["policy", "regulators", "orders", "quotas"]),
     ("Settle between institutions", &["clearing", "reserves"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),
     ("Try and measure", &["demo", "sample", "loadtest"]),

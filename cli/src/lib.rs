@@ -31,9 +31,12 @@ mod names;
 mod node;
 mod old_forms;
 mod old_names;
+mod orders;
 mod output;
 mod owner;
 mod people;
+mod policy;
+mod quotas;
 mod records;
 mod reference;
 mod run;
@@ -201,6 +204,12 @@ async fn execute(
         UserCommand::Rules(it) => rules::run(&client().await?, &root(), it, format).await?,
         UserCommand::Assets(it) => registry::assets(&client().await?, &root(), it, format).await?,
         UserCommand::Charter(it) => charter::run(client(), &root(), it, format).await?,
+        UserCommand::Policy(it) => policy::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Regulators(it) => {
+            orders::regulators::run(&client().await?, &root(), it, format).await?
+        }
+        UserCommand::Orders(it) => orders::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Quotas(it) => quotas::run(&client().await?, &root(), it, format).await?,
         UserCommand::Propose(it) => propose(root(), &it, format).await?,
         UserCommand::Proposals { command } => voting::run(&root(), command, format).await?,
         UserCommand::Approve(it) => voting::approve(&root(), &it, format).await?,
@@ -234,7 +243,9 @@ async fn proofs(cluster: Option<PathBuf>, command: ProofsCommand, format: Format
 }
 
 async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) -> Result<()> {
-    use UserCommand::{Assets, Charter, Clearing, Institutions, Rules, Shape};
+    use UserCommand::{
+        Assets, Charter, Clearing, Institutions, Policy, Quotas, Regulators, Rules, Shape,
+    };
     if arguments.words.iter().any(|word| word.to_string_lossy().starts_with("--cluster")) {
         misused("give --cluster before `propose`");
     }
@@ -242,9 +253,10 @@ async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) ->
     let inner = Arguments::read(words).unwrap_or_else(|error| error.exit());
     let command = match inner.command {
         Command::User(it @ (Assets(_) | Charter(_) | Institutions(_) | Rules(_) | Shape(_))) => it,
+        Command::User(it @ (Policy(_) | Quotas(_) | Regulators(_))) => it,
         Command::User(Clearing(it)) if it.needs_members() => Clearing(it),
         _ => misused(
-            "only changes of the cluster, its assets, its keys and its charter are proposed",
+            "only changes of the cluster, its assets, keys, policies and charter are proposed",
         ),
     };
     let format = if inner.output == Format::Table { format } else { inner.output };

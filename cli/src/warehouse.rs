@@ -18,7 +18,7 @@ use tributary_warehouse::Warehouse;
 
 use self::duckdb::DuckDb;
 pub use self::selection::Selection;
-pub use self::snapshot::Source;
+pub use self::snapshot::{ATTEMPTS_MAX, Source};
 use crate::cluster::layout::Layout;
 use crate::exit::{self, WrongUsage};
 use crate::output::{self, Format};
@@ -107,7 +107,7 @@ pub async fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-fn local_store(layout: &Layout) -> Result<Location> {
+pub fn local_store(layout: &Layout) -> Result<Location> {
     let path = layout.warehouse();
     if !path.is_dir() {
         bail!(

@@ -38,6 +38,7 @@ mod import_forms;
 mod import_journal;
 mod log_rule;
 mod opening_sums;
+mod policy_file;
 mod proof_file;
 mod proofs;
 mod raft_messages;

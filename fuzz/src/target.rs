@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 49] = [
+pub const TARGETS: [Target; 50] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -68,6 +68,7 @@ pub const TARGETS: [Target; 49] = [
     target("statement", import_forms::statement, import_forms::statements, TEXT),
     target("workbook", import_forms::workbook, import_forms::workbooks, TEXT),
     target("opening_sums", opening_sums::check, opening_sums::samples, TEXT),
+    target("policy_file", crate::policy_file::check, crate::policy_file::samples, TEXT),
     target("proof_file", proof_file::check, proof_file::samples, STATE),
     target("credentials", credentials::check, credentials::samples, MESSAGE),
     target("key_file", credentials::key_file, credentials::key_files, LINE),

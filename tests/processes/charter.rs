@@ -4,6 +4,7 @@ mod cas;
 mod cover;
 mod forged;
 mod leaving;
+mod policies;
 mod signers;
 
 use std::process::{Command, Stdio};

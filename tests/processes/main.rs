@@ -36,6 +36,7 @@ mod observer;
 mod operations;
 mod packs;
 mod past;
+mod policies;
 mod proofs;
 mod readme;
 mod revocation;

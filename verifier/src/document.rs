@@ -9,7 +9,7 @@ use tributary_chain::record::{DocumentFingerprint, DocumentStatus};
 use tributary_types::{Hash, OutcomeCode};
 
 use crate::proof::Proof;
-use crate::words;
+use crate::{facts, words};
 
 /// A script must not take a withdrawn document for agreed, so that is an error too.
 #[derive(Debug, Error)]
@@ -22,6 +22,8 @@ pub enum DocumentMismatch {
     Unconfirmed(String),
     #[error("the payment carries this document, but its outcome is {0}")]
     NotCarriedOut(OutcomeCode),
+    #[error("the order names this document, but its outcome is {0}")]
+    NotExecuted(OutcomeCode),
     #[error("evidence against a validator has no document")]
     Evidence,
     #[error(
@@ -74,6 +76,13 @@ pub(crate) fn check(
             }
             code => Err(DocumentMismatch::NotCarriedOut(code)),
         },
+        Proof::Outcome(proof) if let Some(signed) = facts::order_of(proof) => {
+            match proof.receipt.code {
+                _ if signed.order.document != document => Err(DocumentMismatch::Other(document)),
+                code if code.is_committed() => Ok("The document matches.".to_owned()),
+                code => Err(DocumentMismatch::NotExecuted(code)),
+            }
+        }
         Proof::Evidence(_) => Err(DocumentMismatch::Evidence),
         Proof::Outcome(_) | Proof::Balance(_) | Proof::Block(_) | Proof::Clearing(_) => {
             Err(DocumentMismatch::NoFingerprint)

@@ -3,8 +3,10 @@
 use tributary_chain::epoch::Epochs;
 use tributary_chain::operation::InstitutionEntry;
 use tributary_chain::record::Record;
+use tributary_chain::regulator::SignedOrder;
+use tributary_chain::{Action, Operation};
 use tributary_ledger::clearing::WindowReport;
-use tributary_ledger::proof::{ClearingProof, EvidenceProof, OutcomeProof};
+use tributary_ledger::proof::{ClearingProof, EvidenceProof, OutcomeProof, OutcomeSubject};
 use tributary_ledger::{Genesis, is_remembered};
 
 use crate::money::Money;
@@ -34,9 +36,26 @@ pub fn write(
     Ok(())
 }
 
+pub fn order_of(proof: &OutcomeProof) -> Option<&SignedOrder> {
+    match &proof.subject {
+        OutcomeSubject::Operation(Operation { action: Action::Enforce(signed), .. }) => {
+            Some(signed)
+        }
+        _ => None,
+    }
+}
+
 fn outcome(proof: &OutcomeProof) -> serde_json::Result<String> {
     let (subject, code) = (serde_json::to_string(&proof.subject)?, proof.receipt.code);
     let attempt = if is_remembered(code) { "" } else { ", this attempt at least" };
+    if let Some(SignedOrder { order, signatures }) = order_of(proof) {
+        let mut text = format!("{code}{attempt}: {}", words::order(order));
+        if code.is_committed() {
+            text.extend(signatures.iter().map(|it| format!("\nIt is signed by {}.", it.key)));
+            text += "\nThe proof does not show whether a later order has lifted a block.";
+        }
+        return Ok(text);
+    }
     let link = proof.receipt.link().map(|link| format!("\n{}", serde_json::json!(link)));
     Ok(format!("{code}{attempt}: {subject}{}", link.unwrap_or_default()))
 }

@@ -1,9 +1,10 @@
-//! Times, institutions, documents and schemes in words. Reports and pages use the same ones.
+//! Times, institutions, documents, orders and schemes in words. Reports and pages use the same ones.
 
 use time::OffsetDateTime;
 use time::macros::format_description;
 use tributary_chain::clearing::Backing;
 use tributary_chain::operation::InstitutionEntry;
+use tributary_chain::regulator::{Measure, Order};
 use tributary_ledger::Balance;
 use tributary_ledger::clearing::Scheme;
 use tributary_types::{InstitutionId, TimeMs};
@@ -49,6 +50,26 @@ pub fn institution(id: InstitutionId, all: &[InstitutionEntry]) -> String {
 
 pub(crate) fn institutions(ids: &[InstitutionId], all: &[InstitutionEntry]) -> Vec<String> {
     ids.iter().map(|id| institution(*id, all)).collect()
+}
+
+/// A regulator's order with all its fields. It has no currency, because that is the account's.
+#[must_use]
+pub fn order(Order { name, account, measure, document, expires }: &Order) -> String {
+    let measure = match measure {
+        Measure::Block => format!("block {account}, so that it can neither pay nor be paid"),
+        Measure::BlockAmount(amount) => format!("block {amount} minor units of {account}"),
+        Measure::Seize { amount, to } => {
+            format!("seize {amount} minor units of {account}, and pay them to {to}")
+        }
+        Measure::Lift(it) => format!("lift the order {} of {} from {account}", it.id, it.regulator),
+    };
+    format!(
+        "Order {} of {}: {measure}.\nIts document has the fingerprint {document}. It can be executed \
+         before {}.",
+        name.id,
+        name.regulator,
+        iso(*expires)
+    )
 }
 
 /// A document's status with the parties that cause it, such as `waiting for bravo`.

@@ -5,6 +5,7 @@ pub mod chains;
 pub mod database;
 pub mod epochs;
 pub mod evidence;
+mod levels;
 pub mod manage;
 pub mod merchant;
 pub mod merchants;
@@ -35,7 +36,7 @@ async fn asset_entry(client: &Client, asset: AssetId) -> Result<&AssetEntry> {
 }
 
 /// A typed amount in minor units.
-async fn amount(client: &Client, text: &AmountText, asset: AssetId) -> Result<Amount> {
+pub async fn amount(client: &Client, text: &AmountText, asset: AssetId) -> Result<Amount> {
     match text.as_minor() {
         Some(minor) => Ok(minor),
         None => {

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{
-    AssetId, ChainId, Client, Detail, DocumentFingerprint, HoldReport, Money, OutcomeCode,
+    ChainId, Client, Detail, DocumentFingerprint, HoldReport, LocatedOutcome, Money, OutcomeCode,
     OutcomeProof, Payment, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport, Verdict,
 };
 
@@ -24,6 +24,7 @@ use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
 use crate::names::HurriedLabels;
 use crate::output::{Extended, Format, Rows, print};
+use crate::policy::effects::PolicyEffects;
 use crate::times::{iso, parse_timeout};
 
 const COLUMNS: &[&str] = &[
@@ -119,8 +120,7 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
     let hold = hold.unwrap_or_default();
     let document = document(&client, report.payment.or(held), arguments).await?;
     let texts = super::texts::of_one(root, report.payment.or(held)).await;
-    show(&client, root, &report, (held.map(|it| it.asset), &hold), document, &texts, format)
-        .await?;
+    show(&client, root, &report, (held, &hold), document, &texts, format).await?;
     super::texts::tell_of(&texts, format);
     if let Some(document) = document {
         tell(&format!("It carries the fingerprint {document}."));
@@ -223,7 +223,7 @@ async fn show(
     client: &Client,
     root: &Path,
     report: &PaymentReport,
-    (asset, hold): (Option<AssetId>, &HoldFacts),
+    (held, hold): (Option<Payment>, &HoldFacts),
     document: Option<DocumentFingerprint>,
     texts: &Texts,
     format: Format,
@@ -234,7 +234,7 @@ async fn show(
         Some(it) => (Some(labels.of(it.debit).await), Some(labels.of(it.credit).await)),
         None => (None, None),
     };
-    let currency = payment.map(|it| it.asset).or(asset).map(|asset| currency(client, asset));
+    let currency = payment.or(held).map(|it| currency(client, it.asset));
     let (time, position) = at.map(|at| (iso(at.time), at.position.to_string())).unzip();
     let words = payment.zip(at).map(|(payment, at)| PaymentWords::of(&payment, &at.receipt));
     let (shown_type, movement) = words.map(|it| (it.type_field, it.movement)).unzip();
@@ -256,6 +256,8 @@ async fn show(
         "payee_type": payee_type,
         "document": document,
     });
+    let effects = effects(client, &mut labels, payment.or(held).zip(at)).await;
+    effects.add_to(&mut more);
     hold.add_to(&mut more);
     tributary_reports::texts::add_to(&mut more, texts);
     let mut cells = vec![
@@ -283,11 +285,28 @@ async fn show(
     let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
     rows.push_named(cells);
     print(format, &rows, &Extended { first: report, more })?;
-    tell_of_links(shown_type.zip(belongs_to), refunded);
+    tell_of_links(shown_type.zip(belongs_to), refunded, &effects);
     Ok(())
 }
 
-fn tell_of_links(belongs_to: Option<(&str, PaymentId)>, refunded: Option<Money>) {
+async fn effects(
+    client: &Client,
+    labels: &mut HurriedLabels,
+    found: Option<(Payment, &LocatedOutcome)>,
+) -> PolicyEffects {
+    let Some((payment, at)) = found else { return PolicyEffects::default() };
+    PolicyEffects::read(client, labels, &payment, (at.chain, &at.receipt)).await
+}
+
+fn tell_of_links(
+    belongs_to: Option<(&str, PaymentId)>,
+    refunded: Option<Money>,
+    effects: &PolicyEffects,
+) {
+    if let Some(rule) = &effects.rule {
+        tell(&format!("It is refused by the {rule}."));
+    }
+    effects.fee_lines().for_each(|line| tell(&line));
     if let Some((name, id)) = belongs_to {
         tell(&format!("It is a {name} that belongs to {id}."));
     }

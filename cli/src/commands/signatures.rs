@@ -1,18 +1,21 @@
-//! Collects the signatures of an account's signers: from keys at hand, and in a file that travels.
+//! Collects the signatures of an account's signers, of approvers and of regulators: from keys at hand, and in a
+//! file that travels.
 //!
 //! The file is not trusted. `sign` derives its words and the hash from the same fields, and the command
 //! that submits it compares those with what it was asked to do.
 
 use std::path::{Path, PathBuf};
+use std::slice::from_ref;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use tributary_chain::signers::joint_message;
-use tributary_chain::terms::{Terms, legs};
+use tributary_chain::terms::{Terms, approval_message, legs};
+use tributary_client::compliance::{RegulatorOrder, SignedOrder};
 use tributary_client::{
-    AccountSigners, Client, Hash, InstitutionId, JointSignature, KeySignature, Payment, Purpose,
-    Request, Signers, SignersChange, SignersOrder, TimeMs, wall_clock,
+    AccountSigners, AskError, Client, Hash, InstitutionId, JointSignature, KeySignature, Payment,
+    Purpose, Request, Signers, SignersChange, SignersOrder, TimeMs, wall_clock,
 };
 use tributary_service::keys::Signer;
 use tributary_types::codec::{Encode as _, decode_exact};
@@ -26,7 +29,7 @@ const WHAT: &str = "file of signatures";
 
 #[derive(Debug, Args)]
 pub struct SignatureOptions {
-    /// The secret key of one of the account's signers. Repeat the option for several.
+    /// The secret key of one of the signers. Repeat the option for several.
     #[arg(long, value_name = "FILE")]
     sign_with: Vec<PathBuf>,
     /// Collect signatures in this file. Signers add theirs with `sign`; then repeat the command.
@@ -35,8 +38,18 @@ pub struct SignatureOptions {
 }
 
 #[derive(Debug, Args)]
+pub struct ApprovalOptions {
+    /// The secret key of a signer whose approval a rule demands. Repeat the option for several.
+    #[arg(long, value_name = "FILE")]
+    approve_with: Vec<PathBuf>,
+    /// Collect approvals in this file. Signers add theirs with `sign`; then repeat the command.
+    #[arg(long, value_name = "FILE")]
+    approvals: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
 pub struct SignArguments {
-    /// The file that --signatures has made.
+    /// The file that --signatures or --approvals has made.
     file: PathBuf,
     /// Your secret key.
     #[arg(long, value_name = "FILE")]
@@ -66,6 +79,13 @@ enum Subject {
         expires: TimeMs,
     },
     Order(SignersOrder),
+    Approval {
+        sender: InstitutionId,
+        payment: Payment,
+        terms: Vec<u8>,
+        expires: TimeMs,
+    },
+    RegulatorOrder(RegulatorOrder),
 }
 
 /// `sign`. It needs no cluster.
@@ -92,22 +112,8 @@ impl SignatureOptions {
         if !self.is_given() {
             return Ok(request);
         }
-        let Some(mut expires) = client.joint_expiry(&request) else {
-            bail!(WrongUsage(
-                "signers sign a payment under its --key, so that it pays once: give one".to_owned()
-            ));
-        };
         let (payment, stored) = (*request.payment(), self.stored()?);
-        if let Some(Subject::Payment { expires: first, .. }) = stored.as_ref().map(|it| &it.subject)
-        {
-            expires = *first;
-        }
-        if expires <= wall_clock() {
-            tell(&format!(
-                "warning: the signatures expired at {}. Check the payer's payments before you collect new ones.",
-                iso(expires)
-            ));
-        }
+        let expires = expiry(client, &request, stored.as_ref())?;
         let AccountSigners { signers, version, .. } = client
             .admin()
             .signers(payment.debit)
@@ -120,7 +126,7 @@ impl SignatureOptions {
             version,
             expires,
         };
-        let signatures = self.collect(client, subject, stored, &signers).await?;
+        let signatures = self.collect(client, subject, stored, &[signers]).await?;
         Ok(request.with_joint_signature(JointSignature { expires, signatures }))
     }
 
@@ -130,21 +136,39 @@ impl SignatureOptions {
         order: SignersOrder,
         signers: &Signers,
     ) -> Result<SignersOrder> {
-        let signatures =
-            self.collect(client, Subject::Order(order.clone()), self.stored()?, signers).await?;
+        let signatures = self
+            .collect(client, Subject::Order(order.clone()), self.stored()?, from_ref(signers))
+            .await?;
         Ok(SignersOrder { signatures, ..order })
+    }
+
+    /// That of the regulator's order in the file, if there is one.
+    pub fn expiry_of_order(&self) -> Result<Option<TimeMs>> {
+        Ok(self.stored()?.and_then(|it| it.expires()))
+    }
+
+    pub async fn sign_as_regulator(
+        &self,
+        client: &Client,
+        order: RegulatorOrder,
+        signers: &Signers,
+    ) -> Result<SignedOrder> {
+        let subject = Subject::RegulatorOrder(order);
+        let signatures = self.collect(client, subject, self.stored()?, from_ref(signers)).await?;
+        Ok(SignedOrder { order, signatures })
     }
 
     fn stored(&self) -> Result<Option<SignatureFile>> {
         self.signatures.as_ref().filter(|it| it.exists()).map(|it| read_json(it, WHAT)).transpose()
     }
 
+    /// Each of `groups` must reach its threshold.
     async fn collect(
         &self,
         client: &Client,
         subject: Subject,
         stored: Option<SignatureFile>,
-        signers: &Signers,
+        groups: &[Signers],
     ) -> Result<Vec<KeySignature>> {
         let mut file =
             SignatureFile { cluster: *client.cluster(), subject, signatures: Vec::new() };
@@ -160,9 +184,13 @@ impl SignatureOptions {
         for key in &self.sign_with {
             file.sign(key).await?;
         }
-        for wrong in file.signatures.extract_if(.., |it| signers.verify(1, hash, &[*it]).is_err()) {
+        let is_wrong = |it: &mut KeySignature| {
+            let is_named = groups.is_empty() || groups.iter().any(|all| all.keys.contains(&it.key));
+            !(is_named && it.key.verifies(&hash, &it.signature))
+        };
+        for wrong in file.signatures.extract_if(.., is_wrong) {
             tell(&format!(
-                "warning: the signature of {} is wrong, or of no signer of this account.",
+                "warning: the signature of {} is wrong, or of no signer of this.",
                 wrong.key
             ));
         }
@@ -174,21 +202,87 @@ impl SignatureOptions {
                     path.display()
                 )
             }
+            None if matches!(file.subject, Subject::Approval { .. }) => {
+                "Give keys by --approve-with, or collect approvals by --approvals".to_owned()
+            }
             None => "Give keys by --sign-with, or collect signatures by --signatures".to_owned(),
         };
-        let (found, needed) = (file.signatures.len(), usize::from(signers.threshold));
-        ensure!(
-            found >= needed,
-            "this run submitted nothing: it has {found} of {needed} signatures. {next}"
-        );
+        for Signers { keys, threshold: needed, .. } in groups {
+            let found = file.signatures.iter().filter(|it| keys.contains(&it.key)).count();
+            ensure!(
+                found >= usize::from(*needed),
+                "this run submitted nothing: it has {found} of {needed} signatures. {next}"
+            );
+        }
         Ok(file.signatures)
     }
 }
 
+impl ApprovalOptions {
+    /// `None` without these options.
+    pub async fn collect(
+        &self,
+        client: &Client,
+        request: &Request,
+    ) -> Result<Option<JointSignature>> {
+        let options = SignatureOptions {
+            sign_with: self.approve_with.clone(),
+            signatures: self.approvals.clone(),
+        };
+        if !options.is_given() {
+            return Ok(None);
+        }
+        let (payment, stored) = (*request.payment(), options.stored()?);
+        let expires = expiry(client, request, stored.as_ref())?;
+        let ruling = match client.compliance().ruling(payment.debit, request).await {
+            // A merchant's certificate reads no rules. The chain then counts the signatures.
+            Err(AskError::Denied(_)) => None,
+            ruling => ruling?,
+        };
+        let demanded = ruling.filter(|it| it.refusal.is_none()).into_iter();
+        let groups: Vec<_> = demanded.flat_map(|it| it.approvals).map(|it| it.1).collect();
+        let (sender, terms) = (client.institution(), request.terms().to_bytes());
+        let subject = Subject::Approval { sender, payment, terms, expires };
+        let signatures = options.collect(client, subject, stored, &groups).await?;
+        Ok(Some(JointSignature { expires, signatures }))
+    }
+}
+
+/// A file keeps the expiry of its first run.
+fn expiry(client: &Client, request: &Request, stored: Option<&SignatureFile>) -> Result<TimeMs> {
+    let Some(latest) = client.joint_expiry(request) else {
+        bail!(WrongUsage(
+            "signers sign a payment under its --key, so that it pays once: give one".to_owned()
+        ));
+    };
+    let expires = stored.and_then(SignatureFile::expires).unwrap_or(latest);
+    if expires <= wall_clock() {
+        tell(&format!(
+            "warning: the signatures expired at {}. Check the payer's payments before you collect new ones.",
+            iso(expires)
+        ));
+    }
+    Ok(expires)
+}
+
 impl SignatureFile {
+    const fn expires(&self) -> Option<TimeMs> {
+        match self.subject {
+            Subject::Payment { expires, .. }
+            | Subject::Approval { expires, .. }
+            | Subject::RegulatorOrder(RegulatorOrder { expires, .. }) => Some(expires),
+            Subject::Order(_) => None,
+        }
+    }
+
     fn hash(&self) -> Result<Hash> {
         Ok(match &self.subject {
             Subject::Order(order) => order.signing_hash(&self.cluster),
+            Subject::RegulatorOrder(order) => order.signing_hash(&self.cluster),
+            Subject::Approval { sender, payment, terms, expires } => {
+                let terms = read_terms(terms)?;
+                approval_message(&self.cluster, *sender, &payment.into(), &terms, *expires)
+            }
             Subject::Payment { sender, payment, terms, version, expires } => joint_message(
                 &self.cluster,
                 *sender,
@@ -215,9 +309,11 @@ impl SignatureFile {
 
     fn words(&self) -> Result<String> {
         let (sender, payment, terms, expires) = match &self.subject {
-            Subject::Payment { sender, payment, terms, expires, .. } => {
+            Subject::Payment { sender, payment, terms, expires, .. }
+            | Subject::Approval { sender, payment, terms, expires } => {
                 (sender, payment, read_terms(terms)?, expires)
             }
+            Subject::RegulatorOrder(order) => return Ok(tributary_verifier::words::order(order)),
             Subject::Order(SignersOrder { account, change, .. }) => {
                 return Ok(match change {
                     SignersChange::Set(new) => {
@@ -230,12 +326,14 @@ impl SignatureFile {
                 });
             }
         };
+        let is_approval = matches!(self.subject, Subject::Approval { .. });
         let (verb, further) = match &terms.purpose {
             Purpose::Plain => ("Pay".to_owned(), &[][..]),
             Purpose::Split(further) => ("Pay".to_owned(), &further[..]),
             Purpose::Hold { duration_ms } => {
                 (format!("Hold for {}", period_text(*duration_ms)), &[][..])
             }
+            Purpose::Refund(_) if is_approval => ("Refund".to_owned(), &[][..]),
             Purpose::Refund(_)
             | Purpose::Capture(_)
             | Purpose::SplitCapture(_)
@@ -248,9 +346,11 @@ impl SignatureFile {
         };
         let mut lines: String = legs(payment, further).map(line).collect();
         lines.extend(terms.document.map(|it| format!("\n  for the document {it}")));
+        lines.extend(terms.fee_max.map(|it| format!("\n  and at most {it} minor units in fees")));
         lines.extend(terms.key.map(|it| format!("\n  under the key {:032x}", it.hash)));
+        let role = if is_approval { "As an approver that a rule names: " } else { "" };
         Ok(format!(
-            "{verb} from {}, once, through institution {sender} before {}:{lines}\nIf you have signed \
+            "{role}{verb} from {}, once, through institution {sender} before {}:{lines}\nIf you have signed \
              another file for this, both can pay.",
             payment.debit,
             iso(*expires)

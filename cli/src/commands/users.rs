@@ -10,6 +10,7 @@ use serde_json::json;
 use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
 use tributary_reports::{PaymentWords, PresentPayment, texts};
 
+use super::levels::{self, LevelCommand};
 use super::manage::{self, AccountChange};
 use super::signers::{self, SignersCommand};
 use super::{currency, if_known, payment_cells, word};
@@ -60,6 +61,8 @@ pub enum AccountsCommand {
     },
     #[command(flatten)]
     Keys(SignersCommand),
+    #[command(flatten)]
+    Levels(LevelCommand),
 }
 
 #[derive(Debug, Args)]
@@ -90,6 +93,7 @@ pub async fn run(
         }
         AccountsCommand::Show(it) => show(client, root, &it, format).await,
         AccountsCommand::Keys(it) => signers::run(client, root, it, format).await,
+        AccountsCommand::Levels(it) => levels::run(client, root, it, format).await,
         AccountsCommand::Change(it) => manage::accounts(client, root, it, format).await,
     }
 }
@@ -109,6 +113,7 @@ async fn show(
     let (account, chain) = (&found.value, found.chain);
     let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
     let profile = profile::read(client, root, id).await;
+    let (lines, compliance) = levels::describe(client, &customer).await?.unzip();
     if format == Format::Table {
         profile::print_head(&profile)?;
         print_line!("{name} ({id}), {}", word(account.status))?;
@@ -117,6 +122,9 @@ async fn show(
         if let Some(holds) = holds.as_ref().filter(|holds| !holds.held.is_zero()) {
             let held = client.money(holds.held, account.asset);
             print_line!("held {held}, available {}", client.money(holds.available, account.asset))?;
+        }
+        for line in lines.into_iter().flatten() {
+            print_line!("{line}")?;
         }
         print_line!("")?;
     }
@@ -136,6 +144,9 @@ async fn show(
     let currency = currency(client, account.asset);
     let mut more = json!({ "currency": currency, "held": held, "available": available });
     profile::extend_json(&mut more, id, &profile);
+    if let Some(compliance) = compliance {
+        more["compliance"] = compliance;
+    }
     print(format, &rows, &Extended { first, more })
 }
 

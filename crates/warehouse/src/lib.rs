@@ -40,6 +40,7 @@ pub use day::Day;
 pub use error::{Finding, WarehouseError};
 pub use manifest::entry::{Head, Scope};
 pub use manifest::state::Summary;
+pub use reader::history::{BlockContent, History};
 pub use reader::{TableFile, Warehouse};
 pub use rows::outcomes::Stage;
 pub use table::{Column, ColumnKind, Table};

@@ -1,6 +1,7 @@
 //! Tells what a warehouse has, also while its writer runs. It verifies nothing but the hashes that it meets.
 
 mod events;
+pub(crate) mod history;
 
 use std::collections::BTreeMap;
 

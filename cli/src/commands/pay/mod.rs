@@ -1,6 +1,7 @@
 //! `pay`: one payment between two names, or a split. The modules have the other commands that move
 //! or reserve money.
 
+mod dry_run;
 pub mod hold;
 pub mod refund;
 pub mod related;

@@ -1,5 +1,6 @@
 //! What a submission tells scripts and people: the result, the next step and the exit code.
 
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -15,7 +16,9 @@ use super::related::{HoldFacts, Leg};
 use super::submission::{Prepared, Submission};
 use crate::commands::currency;
 use crate::exit::{UNKNOWN, tell};
+use crate::names::HurriedLabels;
 use crate::output::{Extended, Format, Rows, cells, print, print_line, quoted};
+use crate::policy::effects::PolicyEffects;
 use crate::times::iso;
 
 const COLUMNS: &[&str] = &[
@@ -70,6 +73,7 @@ pub struct Report {
     /// What the command was to do: `paid`, `held` or `voided`.
     goal: Status,
     hold: HoldFacts,
+    effects: PolicyEffects,
 }
 
 impl Report {
@@ -95,6 +99,7 @@ impl Report {
             other_legs,
             goal,
             hold,
+            effects: PolicyEffects::default(),
         }
     }
 
@@ -154,6 +159,15 @@ impl Report {
         }
     }
 
+    /// Adds the fees that were paid, or the rule that has refused.
+    pub async fn read_effects(&mut self, client: &Client, root: &Path, prepared: &Prepared) {
+        let Some((id, outcome)) = self.id.zip(self.outcome) else { return };
+        let (payment, at) =
+            (Payment { id, ..*prepared.request.payment() }, (outcome.chain, &outcome.receipt));
+        self.effects =
+            PolicyEffects::read(client, &mut HurriedLabels::new(client, root), &payment, at).await;
+    }
+
     async fn try_read_hold(
         &mut self,
         client: &Client,
@@ -200,6 +214,13 @@ impl Report {
         }
         if let Some(Detail::Refunded(sum)) = self.outcome.map(|outcome| outcome.receipt.detail()) {
             tell(&format!("For a further refund, add: --refunded-before {sum}"));
+        }
+        match self.outcome.map(|it| (it.receipt.code, it.receipt.detail())) {
+            Some((_, Detail::Fee(sum))) => tell(&format!("To agree to it, give: --fee-max {sum}")),
+            Some((OutcomeCode::ApprovalMissing, _)) => {
+                tell("Give --key, and --approve-with or --approvals. --dry-run lists the signers.");
+            }
+            _ => {}
         }
         if !self.other_legs.is_empty() {
             tell("The payment is one leg of a split. Each other leg has a refund of its own:");
@@ -285,6 +306,7 @@ impl Report {
             "other_legs": Leg::json(&self.other_legs),
         });
         self.hold.add_to(&mut more);
+        self.effects.add_to(&mut more);
         let mut cells = cells![
             self.id.map(|id| id.to_string()),
             outcome,
@@ -313,7 +335,8 @@ impl Report {
         for Leg { id, payee, amount } in legs.iter().filter(|_| format == Format::Table) {
             print_line!("   leg {id}: {amount} to {payee}")?;
         }
-        Ok(())
+        let mut fees = self.effects.fee_lines().filter(|_| format == Format::Table);
+        fees.try_for_each(|line| print_line!("{line}"))
     }
 
     const fn table_columns(&self) -> &'static [&'static str] {
@@ -344,6 +367,7 @@ impl Report {
             Detail::HeldUntil(time) => format!("until {time} ms"),
             Detail::Remaining(rest) => format!("remaining {rest}"),
             Detail::Refunded(sum) => format!("refunded {sum}"),
+            Detail::Fee(sum) => format!("fees {sum}"),
             _ => return None,
         })
     }

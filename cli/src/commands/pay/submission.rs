@@ -7,12 +7,13 @@ use anyhow::Result;
 use clap::Args;
 use tokio::task::JoinHandle;
 use tributary_client::{
-    AccountId, Amount, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request, reference_of,
+    AccountId, Amount, AmountText, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request,
+    reference_of,
 };
 use tributary_reports::texts::SentTexts;
 
 use super::related::Leg;
-use crate::commands::signatures::SignatureOptions;
+use crate::commands::signatures::{ApprovalOptions, SignatureOptions};
 use crate::commands::texts::{TextOptions, parse_reference};
 use crate::documents::DocumentOptions;
 use crate::names::{HurriedLabels, Name, find_customer, lacks_name};
@@ -47,6 +48,14 @@ pub struct SubmitOptions {
     pub require_final: bool,
     #[command(flatten)]
     pub signatures: SignatureOptions,
+    /// The most that the payer pays in the fees of policies. An account with keys pays none without it.
+    #[arg(long, value_name = "AMOUNT")]
+    pub fee_max: Option<AmountText>,
+    #[command(flatten)]
+    pub approvals: ApprovalOptions,
+    /// Submit nothing, and show what the policies would say: fees, approvals, or the rule that refuses.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// A payment or hold that a command acts on.

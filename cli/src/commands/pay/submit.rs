@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use tributary_client::{Client, new_payment_id};
+use tributary_client::{Amount, Client, DocumentFingerprint, Request, new_payment_id};
 use tributary_service::with_causes;
 
 use super::report::Report;
@@ -21,6 +21,9 @@ impl Submission<'_> {
         self,
         prepare: impl AsyncFnOnce(&Client) -> Result<Prepared>,
     ) -> Result<ExitCode> {
+        if self.options.dry_run {
+            return Box::pin(self.dry_run(prepare)).await;
+        }
         let (document, sent) = (self.options.document.fingerprint()?, self.texts()?);
         let timeout = self.options.timeout;
         let deadline = Instant::now() + timeout;
@@ -31,12 +34,8 @@ impl Submission<'_> {
             // A little less than all the time, so that a cluster that is down is named as the cause.
             let client = connect_within(self.root, timeout * 9 / 10).await?.with_deadline(timeout);
             let prepared = prepare(&client).await?;
-            let mut request = self.options.apply(prepared.request, id);
-            if let Some(document) = document {
-                request = request.with_document(document);
-            }
-
-            let request = self.options.signatures.sign_request(&client, request).await?;
+            let request = self.options.apply(prepared.request, id);
+            let request = Box::pin(self.complete(&client, request, document)).await?;
             Box::pin(texts::store(&client, self.root, &sent, &request)).await?;
             anyhow::Ok((client, Prepared { request, ..prepared }))
         };
@@ -67,6 +66,7 @@ impl Submission<'_> {
                 let rest = async {
                     report.read_hold(&client, &prepared).await;
                     texts::finish(self.root, &sent, &prepared.request, &result).await;
+                    Box::pin(report.read_effects(&client, self.root, &prepared)).await;
                 };
                 let naming = async {
                     match reading.await {
@@ -85,5 +85,36 @@ impl Submission<'_> {
             }
         };
         Ok(report.finish(&self))
+    }
+
+    /// Adds the document and the maximum fee, and then the signatures, which cover both.
+    async fn complete(
+        &self,
+        client: &Client,
+        mut request: Request,
+        document: Option<DocumentFingerprint>,
+    ) -> Result<Request> {
+        if let Some(document) = document {
+            request = request.with_document(document);
+        }
+        if let Some(most) = self.fee_max(client, &request).await? {
+            request = request.with_fee_max(most);
+        }
+        // Both files are written before either is found incomplete, so their signers need not take turns.
+        let approval = self.options.approvals.collect(client, &request).await;
+        let request = self.options.signatures.sign_request(client, request).await?;
+        Ok(match approval? {
+            Some(approval) => request.with_approval(approval),
+            None => request,
+        })
+    }
+
+    pub(super) async fn fee_max(
+        &self,
+        client: &Client,
+        request: &Request,
+    ) -> Result<Option<Amount>> {
+        let Some(text) = &self.options.fee_max else { return Ok(None) };
+        crate::commands::amount(client, text, request.payment().asset).await.map(Some)
     }
 }

@@ -5,7 +5,7 @@
 mod add;
 mod drains;
 mod engine;
-mod moves;
+pub mod moves;
 mod operations;
 mod orders;
 mod placement;

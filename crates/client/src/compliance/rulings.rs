@@ -8,10 +8,12 @@ use tokio::time::{Instant, timeout_at};
 use tributary_chain::policy::ruling::FEES_MAX;
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, ChainId, Detail, Link, OutcomeCode, PaymentId, Receipt};
+use tributary_types::{
+    AccountId, ChainId, Detail, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
+};
 
 use super::{Compliance, OTHER_ANSWER, PolicyId, RuleId, RuleName, Ruling};
-use crate::{AskError, PayError, Request};
+use crate::{AskError, PayError, Purpose, Request};
 
 /// How long a refusal waits for the name of its rule.
 const NAME_WAIT: Duration = Duration::from_secs(5);
@@ -50,7 +52,14 @@ impl Compliance<'_> {
         if request.terms().purpose.named_hold().is_some() || account.class().may_be_negative() {
             return Ok(None);
         }
-        let query = ComplianceQuery::Ruling { account, legs: request.legs().collect() };
+        let mut legs: Vec<_> = request.legs().collect();
+        // A chain tests a refund that proves no payment as a payout.
+        if legs[0].kind == PaymentKind::Refund
+            && !matches!(request.terms().purpose, Purpose::Refund(_))
+        {
+            legs[0].kind = PaymentKind::Payout;
+        }
+        let query = ComplianceQuery::Ruling { account, legs };
         match self.ask_home(account, query).await? {
             ComplianceAnswer::Ruling(ruling) => Ok(ruling),
             _ => Err(OTHER_ANSWER),

@@ -59,7 +59,7 @@ pub(super) fn set(
     };
     match field.key {
         "currency" => when.asset = asset.map(|it| it.id),
-        "kind" => when.kinds = kinds(field)?,
+        "kind" => when.kinds = field.each(|it| choice(it, &KINDS))?.into_iter().collect(),
         "amount_above" => when.amount_above = amount()?,
         "amount_at_most" => when.amount_at_most = amount()?,
         "payer_institution" => when.payer_institutions = institutions()?,
@@ -121,16 +121,6 @@ pub(super) fn check_kinds(field: Field<'_>, kinds: Kinds, tested: Tested) -> Rea
         ))),
         None => Ok(()),
     }
-}
-
-fn kinds(field: Field<'_>) -> Read<Kinds> {
-    let kinds: Kinds = field.each(|it| choice(it, &KINDS))?.into_iter().collect();
-    if kinds.has(PaymentKind::Refund) != kinds.has(PaymentKind::Payout) {
-        return Err(field.wrong(
-            "list both refund and payout, because a merchant can send its money as either",
-        ));
-    }
-    Ok(kinds)
 }
 
 fn choice<T: Copy>(field: Field<'_>, all: &[(&str, T)]) -> Read<T> {

@@ -89,7 +89,6 @@ fn each_mistake_has_its_line() {
         (r#"payer_level = "256""#, refuse, 4, "from 0 to 255"),
         (r#"payer_institution = "zulu""#, refuse, 4, "no institution \"zulu\""),
         (r#"kind = "deposit""#, refuse, 4, "a deposit has none"),
-        (r#"kind = "payout""#, refuse, 4, "list both"),
         ("kind = []", refuse, 4, "the list is empty"),
         ("kind = ", refuse, 4, "no TOML"),
         (gbp, r#""block""#, 5, "write \"refuse\""),
