@@ -94,7 +94,7 @@ fn the_pages_work_and_the_warehouse_verifies_with_fees_and_seizures() {
 
     cluster.says("accounts show bob", 0, &["blocked by an order", "fee bob fees 0.60 GBP"]);
     cluster.says("accounts show carl", 0, &["seizure carl seized 500.00 GBP"]);
-    cluster.says("merchants statement seized", 0, &["seizure carl", "seizure casino"]);
+    cluster.says("merchants statement seized", 0, &["seizure 500.00 GBP", "seizure 80.00 GBP"]);
     let orders = cluster.json(&["orders", "list", "--in-force"]);
     assert_eq!([&orders[0]["name"], &orders[1]["name"]], ["bob", "casino"]);
     let shown = file(&cluster, "shown.toml", &cluster.run(&["policy", "show", "wallet"]));
@@ -125,7 +125,9 @@ async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do()
         cluster.says(&format!("accounts open {name} --currency GBP"), 0, &[]);
         cluster.says(&format!("pay issuer {name} 1000.00"), 0, &[]);
     }
-    cluster.says("merchants open shop --currency GBP", 0, &[]);
+    for name in ["shop", "cafe"] {
+        cluster.says(&format!("merchants open {name} --currency GBP"), 0, &[]);
+    }
     assert_eq!(cluster.json(&["accounts", "show", "ann"]).get("compliance"), None);
     cluster.says(&format!("policy publish {}", file(&cluster, "limits.toml", RULES)), 0, &[]);
     cluster.says("policy release limits@1 --currency GBP", 0, &["relays of release 0.1"]);
@@ -161,7 +163,7 @@ async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do()
     for (slot, chain) in moves {
         cluster.says(&format!("chain move --slots {slot} --to {chain}"), 0, &[]);
     }
-    cluster.says("pay ann shop=6.00,shop=5.00", 1, &["the rule \"daily\" of limits@1"]);
+    cluster.says("pay ann shop=6.00,cafe=5.00", 1, &["the rule \"daily\" of limits@1"]);
     cluster.says("holds create ann shop 10.00 --fee-max 0.24", 1, &["--fee-max 25"]);
     cluster.says("holds create ann shop 10.00 --fee-max 0.25", 0, &["0.25 GBP to shop"]);
     cluster.says("pay ann shop 0.01 --dry-run", 1, &["policy_refused", "\"daily\""]);
