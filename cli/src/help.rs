@@ -18,6 +18,7 @@ pub const GROUPS: [(&str, &[&str]); 12] = [
     ("Beside the ledger", &["database", "index"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),
+    ("Limits and orders", &["policy", "regulators", "orders", "quotas"]),
     ("Settle between institutions", &["clearing", "reserves"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),
     ("Try and measure", &["demo", "sample", "loadtest"]),
