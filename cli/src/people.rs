@@ -58,7 +58,7 @@ pub enum PeopleCommand {
 pub struct GrantArguments {
     /// The name with which the person signs in, such as an e-mail address.
     name: String,
-    /// One of viewer, support, manager, admin and governor.
+    /// One of viewer, support, manager, admin, governor and compliance.
     #[arg(long)]
     role: Role,
     /// The role, viewer or support, holds only for this merchant.

@@ -24,6 +24,10 @@ pub enum Scope {
     Settle,
     /// Opens, changes, freezes and closes accounts.
     Accounts,
+    /// Does the work of a compliance officer, such as deciding the hits of screening.
+    Compliance,
+    /// Reads and closes alerts.
+    Alerts,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +74,7 @@ impl Rights {
 }
 
 impl Scope {
-    /// All that payments and accounts need, so without [`Self::Govern`] and [`Self::Settle`].
+    /// All that payments and accounts need, so none of governing, settling and compliance.
     pub const ALL: [Self; 4] = [Self::Pay, Self::Refund, Self::Read, Self::Admin];
 }
 
@@ -84,6 +88,8 @@ impl fmt::Display for Scope {
             Self::Govern => "govern",
             Self::Settle => "settle",
             Self::Accounts => "accounts",
+            Self::Compliance => "compliance",
+            Self::Alerts => "alerts",
         })
     }
 }
@@ -94,8 +100,10 @@ impl FromStr for Scope {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL
             .into_iter()
-            .chain([Self::Accounts, Self::Govern, Self::Settle])
+            .chain([Self::Accounts, Self::Govern, Self::Settle, Self::Compliance, Self::Alerts])
             .find(|scope| scope.to_string() == text);
-        found.ok_or("the scopes are pay, refund, read, accounts, admin, govern and settle")
+        found.ok_or(
+            "the scopes are pay, refund, read, accounts, admin, govern, settle, compliance and alerts",
+        )
     }
 }

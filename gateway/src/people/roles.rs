@@ -17,6 +17,7 @@ pub enum Role {
     Manager,
     Admin,
     Governor,
+    Compliance,
 }
 
 /// What a person may do.
@@ -30,8 +31,8 @@ pub struct Grant {
 }
 
 impl Role {
-    pub const ALL: [Self; 5] =
-        [Self::Viewer, Self::Support, Self::Manager, Self::Admin, Self::Governor];
+    pub const ALL: [Self; 6] =
+        [Self::Viewer, Self::Support, Self::Manager, Self::Admin, Self::Governor, Self::Compliance];
 
     #[must_use]
     pub const fn meaning(self) -> &'static str {
@@ -39,13 +40,16 @@ impl Role {
     }
 
     const fn row(self) -> (&'static str, &'static str, &'static [Scope]) {
-        use Scope::{Accounts, Govern, Pay, Read, Refund};
+        use Scope::{Accounts, Alerts, Compliance, Govern, Pay, Read, Refund};
         match self {
             Self::Viewer => ("viewer", "reads", &[Read]),
             Self::Support => ("support", "reads and refunds", &[Read, Refund]),
             Self::Manager => ("manager", "also holds and accounts", &[Read, Refund, Pay, Accounts]),
             Self::Admin => ("admin", "also withdrawals and people", &Scope::ALL),
             Self::Governor => ("governor", "reads and votes", &[Read, Govern]),
+            Self::Compliance => {
+                ("compliance", "reads, and decides hits and alerts", &[Read, Compliance, Alerts])
+            }
         }
     }
 }
@@ -80,7 +84,7 @@ impl FromStr for Role {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL.into_iter().find(|role| role.row().0 == text);
-        found.ok_or("the roles are viewer, support, manager, admin and governor")
+        found.ok_or("the roles are viewer, support, manager, admin, governor and compliance")
     }
 }
 
