@@ -129,6 +129,11 @@
 //! # }
 //! ```
 //!
+//! # Limits, fees and orders
+//!
+//! [`Client::compliance`] publishes policies and submits the orders of regulators. A request can
+//! [bound its fees](Request::with_fee_max), and carry [an approval](Request::with_approval).
+//!
 //! # A cluster that grows
 //!
 //! A client follows added chains and moved slots by itself. Three things are up to the caller:
@@ -149,6 +154,7 @@ mod records;
 
 mod admin;
 mod clearing;
+pub mod compliance;
 mod connect;
 mod documents;
 mod errors;

@@ -2,6 +2,7 @@
 
 pub mod ballots;
 mod clearing_words;
+mod compliance_words;
 pub mod log;
 pub mod proposals;
 pub mod room;

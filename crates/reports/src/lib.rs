@@ -13,6 +13,7 @@ mod labels;
 mod line;
 mod name_book;
 pub mod outcome;
+pub mod policy;
 mod present;
 pub mod progress;
 pub mod statement;

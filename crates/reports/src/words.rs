@@ -41,7 +41,8 @@ pub struct PaymentWords {
     pub shown: &'static str,
     /// The field `type`. It has the ledger's words for deposits and withdrawals.
     pub type_field: &'static str,
-    /// The refunded payment, the hold or the split.
+    /// The refunded payment, the hold or the split. For a fee it is its payment, and for a seizure the
+    /// operation with the order.
     pub belongs_to: Option<PaymentId>,
 }
 
@@ -53,6 +54,8 @@ impl PaymentWords {
             Some(Link::RefundOf(id)) => (movement, Some(id)),
             Some(Link::CaptureOf(id)) => ("capture", Some(id)),
             Some(Link::LegOf(id)) => ("split", Some(id)),
+            Some(Link::FeeOf(id)) => ("fee", Some(id)),
+            Some(Link::SeizedBy(id)) => ("seizure", Some(id)),
             _ if receipt.code == OutcomeCode::Held => ("hold", None),
             _ if receipt.code == OutcomeCode::Voided => ("void", None),
             _ => (movement, None),

@@ -121,7 +121,9 @@ impl Admin<'_> {
         let (id, mut operations) = (operation.id, [operation]);
         let result = self.operate_and_place(&mut operations).await.remove(0);
         let explain = |code| {
-            crate::clearing::reasons::explain(&operations[0].action, code).map(str::to_owned)
+            let action = &operations[0].action;
+            let of_clearing = crate::clearing::reasons::explain(action, code).map(str::to_owned);
+            of_clearing.or_else(|| crate::compliance::reasons::explain(action, code))
         };
         committed(id, result).map_err(|error| error.explained(explain))
     }

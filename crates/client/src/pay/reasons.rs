@@ -14,11 +14,13 @@ use crate::{Key, Request};
 const DAY_SECONDS: u64 = 24 * 3_600;
 
 impl PayError {
-    /// The same error for a reader who may not learn how much money `payer` has.
+    /// The same error for a reader who may not learn how much money `payer` has, or which of its limits it has
+    /// reached.
     #[must_use]
     pub fn without_balance(mut self, payer: AccountId) -> Self {
         if let Self::Refused { code, reason, outcome, .. } = &mut self
-            && matches!(outcome.receipt.detail(), Detail::Available(_))
+            && (matches!(outcome.receipt.detail(), Detail::Available(_) | Detail::Rule(_))
+                || *code == OutcomeCode::PolicyRefused)
         {
             *reason = about_payer(payer, *code);
             outcome.receipt = Receipt::repeating(*code, outcome.position);
@@ -43,6 +45,12 @@ impl Client {
                 format!("{}: {} is left", receipt.code.reason(), money(rest))
             }
             Detail::Refunded(sum) => format!("{} of the payment is refunded so far", money(sum)),
+            Detail::Fee(sum) => {
+                format!(
+                    "its fee of {} is above the maximum that the payer has agreed to",
+                    money(sum)
+                )
+            }
             Detail::BlockTime(_) | Detail::LongestMs(_) => reason(payment.id, receipt),
             Detail::BehindAnother => {
                 "it was not tried, because an earlier payment of the same account lacks headroom"

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use tributary_chain::signers::{JointSignature, joint_message};
-use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, owner_message};
+use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, approval_message, owner_message};
 use tributary_ledger::{Balance, KeptKey};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -91,6 +91,14 @@ impl Request {
         Self { terms, has_terms: true, owner_signature: None, ..self }
     }
 
+    /// The same request, which is not accepted if the fees of policies come to more than `most`. An account
+    /// with an owner's key or signers pays no fee without this. It needs version 8 of the rules, and a
+    /// repetition must have the same maximum.
+    pub fn with_fee_max(self, most: Amount) -> Self {
+        let terms = Terms { fee_max: Some(most), ..self.terms };
+        Self { terms, has_terms: true, owner_signature: None, ..self }
+    }
+
     /// The same request in the form with terms, even if it has none. [`Client::submit`] then keeps
     /// its order among requests with terms. Repeat it in the same form.
     ///
@@ -156,6 +164,20 @@ impl Request {
     /// their expiry: see [`Client::joint_expiry`](crate::Client::joint_expiry).
     pub fn with_joint_signature(self, signature: JointSignature) -> Self {
         let terms = Terms { joint_signature: Some(Box::new(signature)), ..self.terms };
+        Self { terms, has_terms: true, ..self }
+    }
+
+    /// What the signers that a rule names sign, if the institution `sender` is to submit the request before
+    /// `expires`. It covers the [`Key`] and all else but the id.
+    #[must_use]
+    pub fn approval_hash(&self, cluster: &Hash, sender: InstitutionId, expires: TimeMs) -> Hash {
+        approval_message(cluster, sender, &PaymentRecord::from(&self.payment), &self.terms, expires)
+    }
+
+    /// The same request with signatures of [`Request::approval_hash`]. It needs a [`Key`] that is kept beyond
+    /// their expiry: see [`Client::joint_expiry`](crate::Client::joint_expiry).
+    pub fn with_approval(self, approval: JointSignature) -> Self {
+        let terms = Terms { approval: Some(Box::new(approval)), ..self.terms };
         Self { terms, has_terms: true, ..self }
     }
 

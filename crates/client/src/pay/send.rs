@@ -52,7 +52,13 @@ impl Client {
         let done = match request.has_terms() {
             false => self.conclude_plain(request.payment(), result, deadline).await,
             true => self.conclude_with_terms(request, result, deadline).await,
-        }?;
+        };
+        let done = match done {
+            Ok(done) => done,
+            Err(error) => {
+                return Err(Box::pin(self.compliance().naming_rule(request, error, deadline)).await);
+            }
+        };
         // `submit` has checked a fresh receipt already.
         let is_checked = fresh == Some(done.outcome)
             && done.outcome.receipt.link() == request.terms().link(done.id);

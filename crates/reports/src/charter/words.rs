@@ -22,7 +22,7 @@ pub fn effect(action: &AdminAction, charter: Option<&Charter>) -> String {
         AdminAction::ChangeValidators(order) => of_validators(order),
         AdminAction::ChangeCharter(change) => of_charter(change, charter),
         AdminAction::ChangeClearing(change) => super::clearing_words::effect(change, charter),
-        AdminAction::ChangeCompliance(change) => format!("{change:?}"),
+        AdminAction::ChangeCompliance(change) => super::compliance_words::effect(change, charter),
     }
 }
 
