@@ -16,6 +16,7 @@ use crate::event::Newest;
 use crate::join::Joiner;
 use crate::limits::HTTP2_REQUESTS_MAX;
 use crate::names::Names;
+use crate::policies::watch::PolicyWatch;
 use crate::room::Room;
 use crate::sessions::Sessions;
 use crate::settings::{GatewaySettings, IndexSettings};
@@ -37,6 +38,7 @@ pub struct Api {
     pub(crate) newest: Newest,
     pub(crate) chains: ChainWatch,
     pub(crate) has_schemes: AtomicBool,
+    pub(crate) policies: PolicyWatch,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
     pub name_book: NameBook,
     pub(crate) access: Access,
@@ -70,6 +72,7 @@ impl Api {
             newest,
             chains: ChainWatch::default(),
             has_schemes: false.into(),
+            policies: PolicyWatch::default(),
             webhooks: settings
                 .webhooks
                 .as_ref()

@@ -10,6 +10,7 @@ use utoipa::ToSchema;
 use crate::caller::Caller;
 use crate::parties::AccountType;
 use crate::party_names::PartyDetails;
+use crate::policies::{Fee, PaidFees};
 use crate::problem::Problem;
 
 #[derive(Serialize, ToSchema)]
@@ -45,6 +46,13 @@ pub struct Hold {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
     released: Option<Amount>,
+    /// What policies have taken from the payer besides `amount`. Absent if that is nothing, in
+    /// lists, and for a merchant's key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fees: Option<Vec<Fee>>,
+    /// `true` if it may have fees, which could not be read. Read it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fees_missing: Option<bool>,
     /// As in a payment, like the texts.
     reference: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,7 +83,8 @@ impl Hold {
         let currency = caller.currency(payment.asset).await?;
         let mut hold = Self::new(&payment, currency, remaining, until, status, texts);
         add_names(caller, std::slice::from_mut(&mut hold)).await;
-        Ok(hold)
+        let PaidFees { fees, is_missing } = caller.fees_of(&payment, Some(report.chain)).await;
+        Ok(Self { fees, fees_missing: is_missing, ..hold })
     }
 
     pub async fn of_entries(caller: &Caller, entries: &[Entry]) -> Result<Vec<Self>, Problem> {
@@ -112,6 +121,8 @@ impl Hold {
             state: status.map(|it| it.state.as_str()),
             captured: status.map(|it| it.captured),
             released: status.map(|it| it.released),
+            fees: None,
+            fees_missing: None,
             reference: payment.reference.to_string(),
             reference_text: texts.reference_text,
             description: texts.description,

@@ -22,6 +22,7 @@ pub mod money;
 pub mod onboarding;
 pub mod party_names;
 pub mod people;
+pub mod policies;
 pub mod program;
 pub mod sessions;
 pub mod settings;

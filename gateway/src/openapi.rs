@@ -54,7 +54,7 @@ pub fn openapi() -> String {
     }
     let paths = document["paths"].as_object_mut().into_iter().flat_map(|it| it.values_mut());
     for (method, operation) in paths.filter_map(Value::as_object_mut).flatten() {
-        let own = if method == "post" { OF_WRITES } else { OF_READS };
+        let own = if method == "post" || method == "put" { OF_WRITES } else { OF_READS };
         for (status, _) in OF_ALL.iter().chain(own) {
             operation["responses"][status.to_string()] =
                 json!({"$ref": format!("#/components/responses/{status}")});

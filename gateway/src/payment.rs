@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 
 use crate::parties::AccountType;
 use crate::party_names::PartyDetails;
+use crate::policies::{Fee, PaidFees, Rule};
 
 /// Only `committed` means that the money has moved. Only `pending` can still change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -118,6 +119,25 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub leg_of: Option<PaymentId>,
+    /// For a fee that a policy has taken: its payment or hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub fee_of: Option<PaymentId>,
+    /// For a seizure: the `operation` of the regulator's order. A merchant's key does not get it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub seized_by: Option<PaymentId>,
+    /// What policies have taken from the payer besides `amount`. Absent if that is nothing, in lists
+    /// and events, and for a merchant's key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fees: Option<Vec<Fee>>,
+    /// `true` if it may have fees, which could not be read. Read it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fees_missing: Option<bool>,
+    /// When a refused one is read by its id: the rule that has refused it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rule: Option<Box<Rule>>,
     /// For a void: its hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -200,6 +220,11 @@ impl Payment {
             refund_of: None,
             capture_of: None,
             leg_of: None,
+            fee_of: None,
+            seized_by: None,
+            fees: None,
+            fees_missing: None,
+            rule: None,
             void_of: None,
             released: None,
             state: None,
@@ -214,6 +239,8 @@ impl Payment {
             Some(Link::RefundOf(id)) => shown.refund_of = Some(id),
             Some(Link::CaptureOf(id)) => shown.capture_of = Some(id),
             Some(Link::LegOf(id)) => shown.leg_of = Some(id),
+            Some(Link::FeeOf(id)) => shown.fee_of = Some(id),
+            Some(Link::SeizedBy(id)) => shown.seized_by = Some(id),
             _ => {}
         }
         shown
@@ -246,6 +273,10 @@ impl Payment {
         self.metadata = texts.metadata;
         self.texts_erased = texts.is_erased.then_some(true);
         self.texts_missing = texts.is_missing.then_some(true);
+    }
+
+    pub(crate) fn with_fees(self, PaidFees { fees, is_missing }: PaidFees) -> Self {
+        Self { fees, fees_missing: is_missing, ..self }
     }
 
     /// A hold stays `held` for ever. This adds what has become of it.

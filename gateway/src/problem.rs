@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 
 use crate::catalogue::{Code, ProblemType};
 use crate::payment::OtherLeg;
+use crate::policies::Rule;
 use crate::restore::Restore;
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
@@ -58,6 +59,21 @@ pub struct Document {
     /// With `restore`: the cursor from which to go on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resume: Option<String>,
+    /// The rule of a policy that has caused it. Only the tested account's institution gets it, with the
+    /// scope `read`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rule: Option<Rule>,
+    /// For a policy's text that is wrong: its first 32 mistakes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mistakes: Option<Vec<Mistake>>,
+}
+
+#[derive(Debug, Clone, Serialize, ToSchema)]
+pub struct Mistake {
+    /// From 1.
+    pub line: usize,
+    pub text: String,
 }
 
 impl Code {
@@ -82,6 +98,8 @@ impl Problem {
             other_legs,
             restore,
             resume,
+            rule: None,
+            mistakes: None,
         }))
     }
 

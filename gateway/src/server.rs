@@ -162,6 +162,7 @@ fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
     tasks.spawn(async move { own.chains.run(&own.client).map(drop).await });
     tasks.spawn(clearing::watch::run(Arc::clone(api)).map(drop));
+    tasks.spawn(crate::policies::watch::run(Arc::clone(api)).map(drop));
     tasks.spawn(crate::database::run(Arc::clone(api)));
     tasks.spawn(crate::party_names::run(Arc::clone(api)));
     tasks.spawn(crate::access::run(Arc::clone(api)));

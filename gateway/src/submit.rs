@@ -9,7 +9,7 @@ use std::sync::PoisonError;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 use tributary_client::{
-    AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request, ResultWithCause,
+    Amount, AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request, ResultWithCause,
     Submittable, Terms,
 };
 use tributary_reports::texts::SentTexts;
@@ -79,7 +79,22 @@ impl Submission {
             return Err(Code::IdempotencyMissing
                 .because("signers sign a payment under its idempotency key"));
         }
-        Ok(Self { request: self.request.with_joint_signature(given.checked()?), ..self })
+        let request = self.request.with_joint_signature(given.checked("joint_signature")?);
+        Ok(Self { request, ..self })
+    }
+
+    pub fn with_fee_max(self, most: Option<Amount>) -> Self {
+        let Some(most) = most else { return self };
+        Self { request: self.request.with_fee_max(most), ..self }
+    }
+
+    pub fn approved(self, given: Option<&PaymentSignatures>) -> Result<Self, Problem> {
+        let Some(given) = given else { return Ok(self) };
+        if self.request.terms().key.is_none() {
+            return Err(Code::IdempotencyMissing
+                .because("an approval holds for a payment under its idempotency key"));
+        }
+        Ok(Self { request: self.request.with_approval(given.checked("approval")?), ..self })
     }
 
     /// The signature covers the id, so the caller must have chosen that.
@@ -117,19 +132,21 @@ impl Submission {
         }
         let (client, deadline) = (caller.client(), caller.deadline());
         // An older router or chain would refuse all joined payments because of one such term.
-        let may_join = matches!(
-            self.request.terms(),
-            Terms { purpose: Purpose::Plain, document: None, joint_signature: None, .. }
-        );
+        let terms = self.request.terms();
+        let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
         let result = if running.count > JOIN_ABOVE && may_join {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await
         } else {
             Box::pin(client.submit_with_causes(from_ref(&self))).await.remove(0)
         };
-        match self.simply_paid(&result) {
+        // The policy of a repeated payment may have been withdrawn since.
+        let may_have_fees = api.policies.may_take_fees()
+            || self.has_fee_max()
+            || result.as_ref().is_ok_and(|it| it.receipt.replay);
+        match self.simply_paid(&result).filter(|_| !may_have_fees) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
-            None => Box::pin(self.finish(caller, result, deadline)).await,
+            None => Box::pin(self.finish(caller, result, deadline, may_have_fees)).await,
         }
     }
 
@@ -138,8 +155,9 @@ impl Submission {
         caller: &Caller,
         result: ResultWithCause,
         deadline: Instant,
+        reads_fees: bool,
     ) -> Result<Payment, Problem> {
-        let mut end = self.conclude(0, caller, result, deadline).await;
+        let mut end = self.conclude(0, caller, result, deadline, reads_fees).await;
         texts::finish(from_ref(self), std::slice::from_mut(&mut end), caller).await;
         end.result
     }
@@ -158,8 +176,10 @@ impl Submission {
         for (index, (submission, result)) in
             all.iter().zip(client.submit_with_causes(all).await).enumerate()
         {
-            if submission.simply_paid(&result).is_none() {
-                open.push(submission.conclude(index, caller, result, deadline));
+            // Reading the fees of a whole batch would take longer than paying it.
+            let reads_fees = submission.has_fee_max();
+            if reads_fees || submission.simply_paid(&result).is_none() {
+                open.push(submission.conclude(index, caller, result, deadline, reads_fees));
             }
         }
         let mut others: Vec<_> =
@@ -167,6 +187,10 @@ impl Submission {
         others.sort_unstable_by_key(|it| it.index);
         texts::finish(all, &mut others, caller).await;
         Ok(others.into_iter().map(|it| (it.index, it.result)).collect())
+    }
+
+    const fn has_fee_max(&self) -> bool {
+        self.request.terms().fee_max.is_some()
     }
 
     /// The usual result, which needs no further read or write.

@@ -59,10 +59,12 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
         let rule = "either all payments of a batch have a key, or none";
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].idempotency_key")));
     }
-    let has_terms = |it: &NewPayment| has_key(it) || it.document.is_some();
+    let has_terms = |it: &NewPayment| has_key(it) || it.document.is_some() || it.fee_max.is_some();
     if let Some(index) = payments.iter().position(|it| has_terms(it) != has_terms(&payments[0])) {
-        let rule = "in a batch without keys, either all payments have a document, or none";
-        return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].document")));
+        let has_fee_max = payments[0].fee_max.is_some() || payments[index].fee_max.is_some();
+        let field = if has_fee_max { "fee_max" } else { "document" };
+        let rule = format!("in a batch without keys, either all payments have a {field}, or none");
+        return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].{field}")));
     }
     let (submissions, problems) = prepare(payments, &caller).await?;
     let others = Submission::send_all(&submissions, &caller).await?;

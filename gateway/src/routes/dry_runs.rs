@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::Json;
 use serde::Serialize;
+use tributary_client::compliance::RuleId;
 use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
     AccountClass, AccountId, AskError, Backing, Balance, Charter, Client, Hash, OutcomeCode,
@@ -20,6 +21,8 @@ use crate::clearing::headroom_of;
 use crate::input::{JsonBody, KeyHeader, Nothing, Query};
 use crate::limits::CHAIN_ANSWER_TIME_MAX;
 use crate::parties::AccountType;
+use crate::policies::Rule;
+use crate::policies::prediction::{self, DueFee, NeededApproval, Prediction};
 use crate::problem::Problem;
 use crate::submit::Submission;
 
@@ -45,13 +48,31 @@ pub struct DryRun {
     /// That of the request's `joint_signature`, or else almost a day from now.
     #[serde(skip_serializing_if = "Option::is_none")]
     joint_expires_ms: Option<u64>,
-    /// Whether a customer has the amount now. Absent for other payers, and without the scope `read`.
+    /// Whether a customer has the amount and the fees now. Absent for other payers, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_covered: Option<bool>,
-    /// The `code` of a refusal that the accounts, the headroom or the supply give reason for now.
-    /// Absent if they give none, and without the scope `read`.
+    /// The `code` of a refusal that the accounts, the policies, the headroom or the supply give reason for
+    /// now. Absent if they give none, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<&'static str>,
+    /// The rule behind `refusal`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    rule: Option<Rule>,
+    /// What policies would take from the payer besides the amount. Absent if that is nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fees: Option<Vec<DueFee>>,
+    /// One for each rule that demands an approval, also if the request has that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    approvals: Option<Vec<NeededApproval>>,
+    /// What the keys of `approvals` sign. It covers the key, `fee_max` and `approval_expires_ms`, but not
+    /// the id. Both are absent without a key.
+    #[schema(value_type = Option<String>)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    approval_hash: Option<Hash>,
+    /// That of the request's `approval`, or else almost a day from now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    approval_expires_ms: Option<u64>,
 }
 
 /// Check a payment without making it
@@ -115,43 +136,75 @@ pub(super) async fn check(
     submission: &Submission,
 ) -> Result<Json<DryRun>, Problem> {
     submission.check_rights(caller)?;
-    let (client, legs) = (caller.client(), submission.request().legs().collect::<Vec<_>>());
+    let (client, request) = (caller.client(), submission.request());
     let Payment { id, debit: payer, credit: payee, .. } = *submission.payment();
-    let (mut is_covered, mut refusal) = (None, None);
-    if caller.require(Scope::Read).is_ok() {
-        if payer.class() == AccountClass::User {
-            let available = client.holds(payer, None).await?.map(|it| it.value.available);
-            let sum = submission.request().total();
-            is_covered = Some(available.is_some_and(|it| !it.minus(sum).is_negative()));
-        }
-        refusal = Box::pin(refusal_of_accounts(&client, &legs)).await?;
-        refusal = refusal.or((is_covered == Some(false)).then_some(OutcomeCode::InsufficientFunds));
-        if refusal.is_none() {
-            let hurried = client.with_deadline(CHAIN_ANSWER_TIME_MAX.min(caller.wait));
-            refusal = match Box::pin(refusal_of_scheme(&hurried, &legs)).await {
-                // Released programs know no schemes, and payments go on while the HF chain is down.
-                Err(AskError::Refused(_) | AskError::Unreachable { .. }) => None,
-                read => read?,
-            };
-        }
-    }
-    let (signing_hash, refusal) =
-        (submission.request().signing_hash(client.cluster()), refusal.map(OutcomeCode::as_str));
-    let (payer_type, payee_type) = (AccountType::of(payer), AccountType::of(payee));
-    let (joint_hash, joint_expires_ms) =
-        Box::pin(to_sign_jointly(&client, submission.request())).await?.unzip();
+    let prediction = Box::pin(Prediction::read(caller, request)).await?;
+    let Verdict { is_covered, refusal, rule } = match caller.require(Scope::Read) {
+        Ok(()) => Box::pin(verdict(caller, request, &prediction)).await?,
+        Err(_) => Verdict::default(),
+    };
+    let (joint_hash, joint_expires_ms) = Box::pin(to_sign_jointly(&client, request)).await?.unzip();
+    let (approval_hash, approval_expires_ms) = prediction.to_approve(&client, request).unzip();
     Ok(Json(DryRun {
         id,
         payer,
-        payer_type,
+        payer_type: AccountType::of(payer),
         payee,
-        payee_type,
-        signing_hash,
+        payee_type: AccountType::of(payee),
+        signing_hash: request.signing_hash(client.cluster()),
         joint_hash,
         joint_expires_ms,
         is_covered,
-        refusal,
+        refusal: refusal.map(OutcomeCode::as_str),
+        rule: prediction::name(caller, rule).await?,
+        fees: prediction.fees(),
+        approvals: prediction.approvals(caller).await?,
+        approval_hash,
+        approval_expires_ms,
     }))
+}
+
+#[derive(Default)]
+struct Verdict {
+    is_covered: Option<bool>,
+    refusal: Option<OutcomeCode>,
+    rule: Option<RuleId>,
+}
+
+/// The first refusal, in the ledger's order of checks.
+async fn verdict(
+    caller: &Caller,
+    request: &Request,
+    prediction: &Prediction,
+) -> Result<Verdict, AskError> {
+    let (client, legs) = (caller.client(), request.legs().collect::<Vec<_>>());
+    let (payer, fees) = (request.payment().debit, prediction.fee_sum());
+    let (mut has_amount, mut is_covered, mut has_keys) = (None, None, false);
+    if payer.class() == AccountClass::User {
+        let available = client.holds(payer, None).await?.map(|it| it.value.available);
+        let rest =
+            available.map(|it| it.minus(prediction.blocked_amount().into()).minus(request.total()));
+        has_amount = Some(rest.is_some_and(|it| !it.is_negative()));
+        is_covered = Some(rest.is_some_and(|it| !it.minus(fees.into()).is_negative()));
+        has_keys = !fees.is_zero() && client.admin().signers(payer).await?.is_some();
+    }
+    let lacking =
+        |has: Option<bool>| (has == Some(false)).then_some(OutcomeCode::InsufficientFunds);
+    let of_accounts = Box::pin(refusal_of_accounts(&client, &legs)).await?;
+    let early = of_accounts.or(prediction.refusal_by_order()).or(lacking(has_amount));
+    let found = (early.map(|code| (code, None)))
+        .or_else(|| prediction.refusal(&client, request, has_keys))
+        .or(lacking(is_covered).map(|code| (code, None)));
+    if let Some((code, rule)) = found {
+        return Ok(Verdict { is_covered, refusal: Some(code), rule });
+    }
+    let hurried = client.with_deadline(CHAIN_ANSWER_TIME_MAX.min(caller.wait));
+    let refusal = match Box::pin(refusal_of_scheme(&hurried, &legs)).await {
+        // Released programs know no schemes, and payments go on while the HF chain is down.
+        Err(AskError::Refused(_) | AskError::Unreachable { .. }) => None,
+        read => read?,
+    };
+    Ok(Verdict { is_covered, refusal, rule: None })
 }
 
 /// The hash and its expiry.

@@ -67,6 +67,11 @@ pub struct NewHold {
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Signature>,
     joint_signature: Option<PaymentSignatures>,
+    /// The most that the payer agrees to pay in fees of policies. An account with keys pays none without
+    /// it. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    fee_max: Option<Amount>,
+    approval: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -171,6 +176,8 @@ impl NewHold {
         Submission::new(hold, self.currency, identity)
             .with_document(self.document)
             .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
+            .with_fee_max(self.fee_max)
+            .approved(self.approval.as_ref())?
             .signed_jointly(self.joint_signature.as_ref())?
             .signed(self.owner_signature)
     }

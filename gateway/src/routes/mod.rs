@@ -10,6 +10,10 @@ pub mod signers;
 mod splits;
 mod withdrawals;
 
+mod levels;
+mod orders;
+mod policies;
+
 mod first_uses;
 mod hold_lists;
 mod lists;
@@ -54,6 +58,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(payments::create_payment, lists::list_payments))
         .routes(routes!(status::get_payment))
         .routes(routes!(status::get_payment_proof))
+        .routes(routes!(status::get_payment_policies))
         .routes(routes!(status::get_payment_document))
         .routes(routes!(status::get_payment_document_proof))
         .routes(routes!(first_uses::get_idempotency_key))
@@ -73,6 +78,9 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .merge(customers::described())
         .routes(routes!(signers::get_signers, signers::change_signers))
         .routes(routes!(signers::dry_run_signers))
+        .merge(levels::described())
+        .merge(policies::described())
+        .merge(orders::described())
         .merge(merchants::described())
         .merge(keys::described())
         .routes(routes!(statements::get_statement))

@@ -73,6 +73,11 @@ pub struct NewPayment {
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Box<Signature>>,
     pub joint_signature: Option<Box<PaymentSignatures>>,
+    /// The most that the payer agrees to pay in fees of policies. An account with keys pays none without
+    /// it. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    pub fee_max: Option<Box<Amount>>,
+    approval: Option<Box<PaymentSignatures>>,
 }
 
 #[derive(ToSchema)]
@@ -175,6 +180,10 @@ impl NewPayment {
         }
         if let Some(given) = &self.joint_signature {
             submission = submission.signed_jointly(Some(given))?;
+        }
+        if self.fee_max.is_some() || self.approval.is_some() {
+            submission = submission.with_fee_max(self.fee_max.as_deref().copied());
+            submission = submission.approved(self.approval.as_deref())?;
         }
         match &self.owner_signature {
             Some(signature) => submission.signed(Some(**signature)),

@@ -27,13 +27,13 @@ pub struct SignerSignature {
     signature: Signature,
 }
 
-/// For an account with signers. It needs an idempotency key.
+/// Of the signers of an account, or of those who approve a payment. It needs an idempotency key.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PaymentSignatures {
-    /// The dry run's `joint_expires_ms`.
+    /// The dry run's `joint_expires_ms`, or its `approval_expires_ms`.
     expires_ms: u64,
-    /// Over the dry run's `joint_hash`.
+    /// Over the dry run's `joint_hash`, or its `approval_hash`.
     #[schema(max_items = 32)]
     signatures: Vec<SignerSignature>,
 }
@@ -241,10 +241,13 @@ fn reply(found: Option<AccountSigners>) -> Json<CustomerSigners> {
     Json(CustomerSigners { version: Some(version), signers: Some(keys(signers)), reset })
 }
 
-fn checked(given: &[SignerSignature], field: &'static str) -> Result<Vec<KeySignature>, Problem> {
+pub(super) fn checked(
+    given: &[SignerSignature],
+    field: &str,
+) -> Result<Vec<KeySignature>, Problem> {
     if given.len() > SIGNERS_MAX {
         return Err(Code::InvalidRequest
-            .because(format!("an account has at most {SIGNERS_MAX} signers"))
+            .because(format!("there are at most {SIGNERS_MAX} signers"))
             .at(field));
     }
     Ok(given
@@ -254,8 +257,8 @@ fn checked(given: &[SignerSignature], field: &'static str) -> Result<Vec<KeySign
 }
 
 impl PaymentSignatures {
-    pub fn checked(&self) -> Result<JointSignature, Problem> {
-        let signatures = checked(&self.signatures, "joint_signature.signatures")?;
+    pub fn checked(&self, field: &str) -> Result<JointSignature, Problem> {
+        let signatures = checked(&self.signatures, &format!("{field}.signatures"))?;
         Ok(JointSignature { expires: TimeMs::new(self.expires_ms), signatures })
     }
 }

@@ -24,6 +24,7 @@ use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Se
 use crate::money::{Annotation, SplitRefund, SplitRefundStatus};
 use crate::parties::AccountType;
 use crate::payment::Payment;
+use crate::policies::{Fee, PaidFees};
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
 
@@ -56,6 +57,11 @@ pub struct NewSplit {
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Signature>,
     joint_signature: Option<PaymentSignatures>,
+    /// The most that the payer agrees to pay in fees of policies. An account with keys pays none without
+    /// it. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    fee_max: Option<Amount>,
+    approval: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -92,6 +98,12 @@ pub struct Split {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = "uuid")]
     capture_of: Option<PaymentId>,
+    /// What policies have taken from the payer besides `amount`. Absent if that is nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fees: Option<Vec<Fee>>,
+    /// `true` if it may have fees, which could not be read. Read it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fees_missing: Option<bool>,
     /// `false` if it has further legs, which are between other institutions.
     is_complete: bool,
 }
@@ -104,12 +116,24 @@ impl NewLeg {
 
 impl Split {
     /// There is at least one leg, and the ledger has limited their amounts.
-    fn of(id: PaymentId, legs: Vec<Payment>, is_complete: bool) -> Self {
+    fn of(id: PaymentId, legs: Vec<Payment>, is_complete: bool, fees: PaidFees) -> Self {
         let Payment { payer, currency, capture_of, .. } = legs[0];
         let amount = Amount::new(legs.iter().map(|it| it.amount.get()).sum());
         let refunded: Option<u128> = legs.iter().map(|it| Some(it.amount_refunded?.get())).sum();
         let amount_refunded = refunded.map(Amount::new);
-        Self { id, legs, payer, amount, currency, amount_refunded, capture_of, is_complete }
+        let PaidFees { fees, is_missing: fees_missing } = fees;
+        Self {
+            id,
+            legs,
+            payer,
+            amount,
+            currency,
+            amount_refunded,
+            capture_of,
+            fees,
+            fees_missing,
+            is_complete,
+        }
     }
 }
 
@@ -127,7 +151,9 @@ pub async fn create_split(
 ) -> Result<(StatusCode, Json<Split>), Problem> {
     let split = body.object::<NewSplit>()?.prepare(&caller, key).await?;
     let legs: Vec<_> = split.request().legs().collect();
-    let paid = split.send(&caller).await?;
+    let mut paid = split.send(&caller).await?;
+    // The fees belong to the whole split, and to none of its legs.
+    let fees = PaidFees { fees: paid.fees.take(), is_missing: paid.fees_missing.take() };
     // A repetition has the id of the first request.
     let legs = (0..).zip(legs).map(|(number, leg)| Payment {
         id: paid.id.leg(number),
@@ -135,7 +161,7 @@ pub async fn create_split(
         amount: leg.amount,
         ..paid.clone()
     });
-    Ok((paid.http_status(), Json(Split::of(paid.id, legs.collect(), true))))
+    Ok((paid.http_status(), Json(Split::of(paid.id, legs.collect(), true, fees))))
 }
 
 /// Read a split, or a capture with its legs
@@ -163,7 +189,9 @@ pub async fn get_split(
         legs.push(Payment { time: Some(iso(split.time)), amount_refunded, ..shown });
     }
     caller.fill(legs.iter_mut().collect()).await;
-    Ok(Json(Split::of(split.id, legs, split.is_complete)))
+    let first = tributary_client::Payment { id: split.id, ..split.legs[0] };
+    let fees = caller.fees_of(&first, None).await;
+    Ok(Json(Split::of(split.id, legs, split.is_complete, fees)))
 }
 
 /// Refund what is left of every leg of a split or capture
@@ -237,6 +265,8 @@ impl NewSplit {
         Submission::new(split, self.currency, identity)
             .with_document(self.document)
             .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
+            .with_fee_max(self.fee_max)
+            .approved(self.approval.as_ref())?
             .signed_jointly(self.joint_signature.as_ref())?
             .signed(self.owner_signature)
     }

@@ -3,8 +3,9 @@
 use axum::Json;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, AskError, Client, DocumentFingerprint, DocumentProof, LocatedOutcome, OutcomeCode,
-    OutcomeProof, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport, Verdict,
+    AccountId, AskError, Client, DocumentFingerprint, DocumentProof, Link, LocatedOutcome,
+    OutcomeCode, OutcomeProof, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport,
+    Verdict,
 };
 use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
@@ -20,6 +21,7 @@ use crate::index::{self, IndexCoverage};
 use crate::input::{Nothing, Parsed, Query, Segment};
 use crate::parties::{AccountType, Kind, Party, Side};
 use crate::payment::{Payment, may_be_void};
+use crate::policies::PaymentPolicies;
 use crate::problem::Problem;
 
 #[derive(Deserialize, IntoParams)]
@@ -105,9 +107,28 @@ pub async fn get_payment(
         shown.amount_refunded =
             if_known(client.refunded_if_kept(&payment, at.time).await)?.flatten();
     }
+    shown = shown.with_fees(caller.recorded_fees(&payment, at.chain, &at.receipt).await);
+    let rule = caller.rule_of(&payment, at.chain, &at.receipt).await;
+    shown.rule = rule.map(|it| Box::new(it.into()));
     shown.is_foreign = client.is_foreign(&payment, &at.receipt).then_some(true);
     caller.fill(vec![&mut shown]).await;
     Ok(Json(shown))
+}
+
+/// Trace a payment to the versions of its policies
+///
+/// A capture is not tested, so trace its hold. Scopes `compliance` and `read`.
+#[utoipa::path(get, path = "/v1/payments/{id}/policies", tag = "policies", params(("id" = String, Path, format = "uuid"), OfPayer), responses(
+    (status = 200, body = PaymentPolicies, description = "What its accounts had then."),
+))]
+pub async fn get_payment_policies(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(payer): Query<OfPayer>,
+) -> Result<Json<PaymentPolicies>, Problem> {
+    caller.require(Scope::Compliance)?;
+    let (payment, at) = find(&caller, id, payer.find(&caller).await?).await?;
+    Ok(Json(caller.policies_of(&payment, (at.chain, at.position)).await?))
 }
 
 /// List the refunds of a payment
@@ -248,6 +269,9 @@ async fn prove_outcome(
 ) -> Result<OutcomeProof, Problem> {
     if caller.only_merchant()?.is_some() && at.receipt.code.is_refused() {
         return Err(Code::Forbidden.because("the proof of a refusal can show the payer's balance"));
+    }
+    if caller.only_merchant()?.is_some() && matches!(at.receipt.link(), Some(Link::SeizedBy(_))) {
+        return Err(Code::Forbidden.because("only the institution gets the proof of this payment"));
     }
     let proof = caller.client().prove_payment(id).await?;
     let proof = proof.filter(|proof| proof.header.chain == at.chain);

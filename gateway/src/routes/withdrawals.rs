@@ -68,6 +68,11 @@ struct NewWithdrawal {
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Signature>,
     joint_signature: Option<PaymentSignatures>,
+    /// The most that the payer agrees to pay in fees of policies. An account with keys pays none without
+    /// it. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    fee_max: Option<Amount>,
+    approval: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -324,8 +329,11 @@ impl NewWithdrawal {
         };
         let redeem = caller.plan_withdrawal(&wanted, Identity::derived(self.id)).await?;
         let Some(redeem) = redeem else { return Ok((wanted, None)) };
-        let redeem =
-            redeem.signed_jointly(self.joint_signature.as_ref())?.signed(self.owner_signature)?;
+        let redeem = redeem
+            .with_fee_max(self.fee_max)
+            .approved(self.approval.as_ref())?
+            .signed_jointly(self.joint_signature.as_ref())?
+            .signed(self.owner_signature)?;
         Ok((wanted, Some(redeem)))
     }
 }

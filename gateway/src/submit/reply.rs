@@ -29,6 +29,7 @@ use crate::catalogue::Code;
 use crate::input::Text;
 use crate::parties::AccountType;
 use crate::payment::{Payment, Status, url_of};
+use crate::policies::PaidFees;
 use crate::problem::{Problem, not_final, unanswered, unsigned};
 
 /// Enough for a usual payment.
@@ -89,10 +90,21 @@ impl Submission {
         caller: &Caller,
         result: ResultWithCause,
         deadline: Instant,
+        reads_fees: bool,
     ) -> Concluded {
         let own = self.payment().id;
+        // Fees are decided at a hold, and not at its capture or void.
+        let reads_fees = reads_fees && self.purpose().named_hold().is_none();
+        let fees = |id, chain| async move {
+            let payment = tributary_client::Payment { id, ..*self.payment() };
+            if reads_fees {
+                caller.fees_of(&payment, Some(chain)).await
+            } else {
+                PaidFees::default()
+            }
+        };
         if let Some(outcome) = paid_now(&result) {
-            let result = Ok(self.shown(own, outcome));
+            let result = Ok(self.shown(own, outcome).with_fees(fees(own, outcome.chain).await));
             return Concluded { index, execution: Some(Execution::Executed), result };
         }
         if let Err(failure) = &result
@@ -118,13 +130,41 @@ impl Submission {
         let result = match result {
             Ok(Done { id, outcome, .. }) | Err(PayError::Pending { id, outcome, .. }) => {
                 // The request has been carried out. No failure of a read may suggest otherwise.
-                let shown = Box::pin(self.with_effect(&client, id, &outcome)).await;
-                shown.map_err(|error| self.with_url(unanswered(Code::NoAnswer, &error)))
+                match Box::pin(self.with_effect(&client, id, &outcome)).await {
+                    Ok(shown) => Ok(shown.with_fees(fees(id, outcome.chain).await)),
+                    Err(error) => Err(self.with_url(unanswered(Code::NoAnswer, &error))),
+                }
             }
-            Err(error) if caller.require(Scope::Read).is_ok() => Err(self.problem(error)),
-            Err(error) => Err(self.problem(error.without_balance(self.payment().debit))),
+            Err(error) => Err(Box::pin(self.refusal(caller, error)).await),
         };
         Concluded { index, execution, result }
+    }
+
+    /// The problem, with as much of its cause as the caller may learn.
+    async fn refusal(&self, caller: &Caller, error: PayError) -> Problem {
+        use OutcomeCode::{ApprovalMissing, CreditAccountFrozen, PolicyRefused};
+        let decided = match error {
+            PayError::Refused { id, outcome, .. }
+            | PayError::NotAccepted { id, outcome: Some(outcome), .. } => Some((id, outcome)),
+            _ => None,
+        };
+        let mut problem = match caller.require(Scope::Read) {
+            Ok(()) => self.problem(error),
+            Err(_) => self.problem(error.without_balance(self.payment().debit)),
+        };
+        if let Some((id, Outcome { chain, receipt, .. })) = decided
+            && matches!(receipt.code, PolicyRefused | ApprovalMissing | CreditAccountFrozen)
+        {
+            let payment = tributary_client::Payment { id, ..*self.payment() };
+            if let Some(rule) = caller.rule_of(&payment, chain, &receipt).await {
+                problem.0.detail = rule.reason(receipt.code);
+                problem.0.rule = Some(rule.into());
+            } else if !caller.may_learn_rules() {
+                // The SDK's reason can name the rule.
+                receipt.code.reason().clone_into(&mut problem.0.detail);
+            }
+        }
+        problem
     }
 
     /// The payment, with what a hold has left or a void has released.
@@ -173,6 +213,8 @@ impl Submission {
     fn with_field(&self, problem: Problem, code: OutcomeCode) -> Problem {
         match (code, self.purpose()) {
             (OutcomeCode::PeriodTooLong, Purpose::Hold { .. }) => problem.at("seconds"),
+            (OutcomeCode::FeeAboveMaximum, _) => problem.at("fee_max"),
+            (OutcomeCode::ApprovalMissing, _) => problem.at("approval"),
             (OutcomeCode::OwnerSignatureInvalid, _)
                 if self.request.terms().joint_signature.is_some() =>
             {

@@ -26,7 +26,8 @@ const CLOCK_MARGIN_MS: u64 = 500;
 const REPORT_AGE_MS_MAX: u64 = 3_000;
 
 impl Api {
-    /// `viewer` is the merchant that reads, or `None` for the institution.
+    /// `viewer` is the merchant that reads, or `None` for the institution. Every list, event and read
+    /// passes here, so it also removes what a merchant must not learn.
     pub fn fill<'a>(
         &'a self,
         payments: Vec<&'a mut Payment>,
@@ -47,6 +48,7 @@ impl Api {
             self.hide_metadata(&mut all, viewer).await;
             let name = |account| Some(names.as_ref().ok()?.get(account)?.clone().into());
             for (at, (payment, texts)) in payments.into_iter().zip(all).enumerate() {
+                payment.seized_by.take_if(|_| viewer.is_some());
                 payment.has_database_failed = texts.is_missing || names.is_err();
                 let is_missing = payment.has_database_failed || late.binary_search(&at).is_ok();
                 payment.set_texts(Texts { is_missing, ..texts });

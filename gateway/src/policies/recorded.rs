@@ -1,0 +1,172 @@
+//! Reads the fees, the refusing rule and the versions of a payment that a chain has decided.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use tributary_client::compliance::NamedRule;
+use tributary_client::{
+    AccountId, AskError, ChainId, Client, HistoryEntry, Payment, PaymentKind, Position, Receipt,
+    TimeMs,
+};
+use tributary_reports::outcome::if_known;
+use utoipa::ToSchema;
+
+use super::{AppliedPolicy, Fee};
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::problem::Problem;
+
+/// How long a refusal waits for the name of its rule, which only the HF chain has.
+const RULE_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The fields `fees` and `fees_missing`.
+#[derive(Debug, Default)]
+pub struct PaidFees {
+    pub fees: Option<Vec<Fee>>,
+    pub is_missing: Option<bool>,
+}
+
+/// The versions that its accounts had. A side is absent if it is another institution's, if no rule can test it,
+/// or if the payment has not reached its chain.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PaymentPolicies {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payer: Option<Vec<AppliedPolicy>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payee: Option<Vec<AppliedPolicy>>,
+}
+
+impl Caller {
+    pub(crate) fn may_learn_rules(&self) -> bool {
+        self.require(Scope::Read).or_else(|_| self.require(Scope::Compliance)).is_ok()
+    }
+
+    /// `chain` has an outcome of the payment or hold, if that is known. The outcome stands without the fees, so
+    /// no read fails for them.
+    pub async fn fees_of(&self, payment: &Payment, chain: Option<ChainId>) -> PaidFees {
+        let client = self.client();
+        let is_own = payment.debit.is_user() && client.access().covers(payment.debit);
+        if !is_own || self.key().rights.merchant().is_some() {
+            return PaidFees::default();
+        }
+        match if_known(Box::pin(read_fees(&client, payment, chain)).await) {
+            Ok(fees) => PaidFees { fees: fees.filter(|it| !it.is_empty()), is_missing: None },
+            Err(error) => {
+                tracing::debug!(%error, "the fees of a payment were not read");
+                PaidFees { fees: None, is_missing: Some(true) }
+            }
+        }
+    }
+
+    /// As [`Self::fees_of`], for the receipt of a read. Only a transfer can be refused after its fees are paid.
+    pub async fn recorded_fees(
+        &self,
+        payment: &Payment,
+        chain: ChainId,
+        receipt: &Receipt,
+    ) -> PaidFees {
+        let is_refused = receipt.code.is_refused() && payment.kind != PaymentKind::Transfer;
+        if is_refused || receipt.is_added_leg(payment.id) {
+            return PaidFees::default();
+        }
+        self.fees_of(payment, Some(chain)).await
+    }
+
+    /// The rule behind a receipt, if the caller may learn it. A refusal stands without it, so no read fails for it.
+    pub async fn rule_of(
+        &self,
+        payment: &Payment,
+        chain: ChainId,
+        receipt: &Receipt,
+    ) -> Option<NamedRule> {
+        if !self.may_learn_rules() {
+            return None;
+        }
+        let client = self.api.client.with_deadline(self.wait.min(RULE_WAIT_MAX));
+        let read = Box::pin(client.compliance().rule_of(payment, chain, receipt)).await;
+        read.inspect_err(|error| tracing::debug!(%error, "a rule was not named")).ok().flatten()
+    }
+
+    /// `outcome` is the place of the payment's deciding outcome.
+    pub async fn policies_of(
+        &self,
+        payment: &Payment,
+        outcome: (ChainId, Position),
+    ) -> Result<PaymentPolicies, Problem> {
+        self.require(Scope::Compliance)?;
+        let client = &self.client();
+        let of_side = |account: AccountId, can_be_tested: bool| async move {
+            if !(can_be_tested && client.access().covers(account)) {
+                return Ok::<_, AskError>(None);
+            }
+            let place = match payment.kind == PaymentKind::Transfer && account.is_user() {
+                true => place_of_transfer(client, payment, account).await?,
+                false => Some(outcome),
+            };
+            let Some((chain, position)) = place else { return Ok(None) };
+            let read = client.compliance().versions_at((account, payment.asset), chain, position);
+            Ok(Some(read.await?.into_iter().map(AppliedPolicy::from).collect()))
+        };
+        Ok(PaymentPolicies {
+            payer: Box::pin(of_side(payment.debit, payment.kind != PaymentKind::Issue)).await?,
+            payee: Box::pin(of_side(payment.credit, payment.credit.is_user())).await?,
+        })
+    }
+}
+
+async fn read_fees(
+    client: &Client,
+    of: &Payment,
+    chain: Option<ChainId>,
+) -> Result<Vec<Fee>, AskError> {
+    // The outcome of a transfer can be that of the payee's chain.
+    let known = chain.filter(|_| of.kind != PaymentKind::Transfer);
+    for chain in known.map_or_else(|| client.chains_of(of.debit), |chain| vec![chain]) {
+        let mut fees = client.compliance().fees(chain, of.id).await?;
+        fees.retain(|it| it.debit == of.debit);
+        if !fees.is_empty() {
+            let shown = |it: &Payment| Fee { id: it.id, payee: it.credit, amount: it.amount };
+            return Ok(fees.iter().map(shown).collect());
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// Where the policies of this customer were applied to a transfer.
+async fn place_of_transfer(
+    client: &Client,
+    transfer: &Payment,
+    customer: AccountId,
+) -> Result<Option<(ChainId, Position)>, AskError> {
+    for chain in client.chains_of(customer) {
+        let found = client.outcome_on(chain, transfer.id).await?;
+        let Some(latest) = found.filter(|it| it.payment == Some(*transfer)) else { continue };
+        let left = match customer == transfer.debit {
+            true => departure(client, transfer, latest.time).await?,
+            false => None,
+        };
+        return Ok(left.or(Some((chain, latest.position))));
+    }
+    Ok(None)
+}
+
+/// A transfer to another chain is tested when it leaves, and only its payer's history has that place.
+async fn departure(
+    client: &Client,
+    transfer: &Payment,
+    end: TimeMs,
+) -> Result<Option<(ChainId, Position)>, AskError> {
+    let parameters = &client.genesis().parameters;
+    let first = transfer.id.time().minus_ms(parameters.id_window_ahead_ms);
+    let last = end.min(transfer.id.time().plus_ms(parameters.id_window_back_ms));
+    let is_it = |it: &HistoryEntry| it.payment == *transfer && !it.receipt.code.is_refused();
+    let (period, mut cursor) = (first..last.plus_ms(1), None);
+    loop {
+        let page = client.payment_page(transfer.debit, cursor.as_ref(), &period, 1, &is_it).await?;
+        match (page.entries.first(), page.next) {
+            (Some((chain, entry)), _) => return Ok(Some((*chain, entry.position))),
+            (None, None) => return Ok(None),
+            (None, next) => cursor = next,
+        }
+    }
+}
