@@ -41,6 +41,7 @@ pub enum Part {
     Cluster,
     Charter,
     Clearing,
+    Policies,
     Merchants,
     Payments,
     Customers,
@@ -103,12 +104,14 @@ impl Page<'_> {
             (Part::Explorer, "/app/explorer", "Explorer"),
             (Part::Charter, "/app/charter", "Charter"),
             (Part::Clearing, "/app/clearing", "Clearing"),
+            (Part::Policies, "/app/policies", "Policies"),
             (Part::People, "/app/people", "People"),
         ];
         let has_clearing = self.part == Part::Clearing || visit.site.api.has_schemes();
         let is_shown = |part| match part {
             Part::People => visit.require(Scope::Admin).is_ok(),
             Part::Clearing if !has_clearing => false,
+            Part::Policies => visit.require(Scope::Compliance).is_ok(),
             _ => visit.require(Scope::Read).is_ok(),
         };
         let parts: Vec<_> = parts.into_iter().filter(|it| is_shown(it.0)).collect();

@@ -24,6 +24,7 @@ mod merchant;
 mod operator;
 mod orders;
 mod people;
+mod policies;
 mod withdrawals;
 
 mod act;
@@ -93,6 +94,7 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/proofs/chains/{chain}/blocks/{height}", get(proofs::of_block))
         .route("/app/proofs/chains/{chain}/evidence/{validator}/{kind}", get(proofs::of_offence))
         .route("/app/proofs/genesis", get(proofs::genesis))
+        .merge(policies::routes())
         .merge(marketplace())
         .merge(people::routes())
         .route("/app/{*other}", get(async || Failure::not_found("There is no such page.")))

@@ -14,7 +14,7 @@ use crate::merchant::status;
 use crate::orders::{list, summary};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit};
-use crate::{cell, customers, download};
+use crate::{cell, customers, download, policies};
 
 const PAGE_ROWS: usize = 30;
 
@@ -51,6 +51,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let content = html! {
         h1 { (title) }
         div { (head(&visit, view).await?) }
+        div { (policies::customer::section(&visit, view).await?) }
         section {
             div.heading { h2 { "Payments" } @if is_customer { a href={ "/app/holds?customer=" (id.to_string()) } { "Holds" } } }
             (table.or("It has no payment yet."))

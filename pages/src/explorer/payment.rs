@@ -15,9 +15,9 @@ use super::timeline::{self, Story};
 use super::{hold, records, show};
 use crate::cell::{self, Tone};
 use crate::frame::{self, Live, Page, Part};
-use crate::holds;
-use crate::orders::{Order, summary};
+use crate::orders::{Order, is_seizure, summary};
 use crate::visit::{Failure, Outcome, Visit, capital};
+use crate::{holds, policies};
 
 pub async fn page(visit: Visit) -> Outcome {
     let (own, id) = (visit.caller.only_merchant()?, visit.segment::<PaymentId>("id")?);
@@ -70,11 +70,12 @@ async fn known(
     let PaymentFound { position, time, receipt, .. } = found.1;
     let entry = HistoryEntry { position, time, payment: *payment, receipt };
     let (order, hold) =
-        tokio::join!(Order::one(visit, entry), hold::of(visit, payment, found, &mut story));
+        tokio::join!(Order::one(visit, entry.clone()), hold::of(visit, payment, found, &mut story));
     let title = format!("{} {}", capital(order.kind()), shown_reference(payment, &order.texts));
     let amount = visit.money(order.gross().unwrap_or(hold.amount), payment.asset).await;
     let mut facts = summary::facts(visit, &order).await;
     facts.extend(hold.facts);
+    facts.extend(Box::pin(policies::payment::facts(visit, payment, found)).await);
     facts.extend(match &document {
         Ok(Some(proof)) => Some(("Document", cell::code(proof.fingerprint).render())),
         // Older programs refuse the read.
@@ -98,7 +99,7 @@ async fn known(
             @if hold.is_open { (holds::acts::buttons(visit, payment)) }
             (summary::sections(visit, &order).await)
         }
-        (frame::on_request("Timeline and proof", &ledger(visit, &order.entry, &story, has_document)))
+        (frame::on_request("Timeline and proof", &ledger(visit, &entry, &story, has_document)))
     };
     let live = match story.tone == Tone::Waiting || hold.is_open {
         true => Live::Always,
@@ -122,11 +123,12 @@ fn outcome(visit: &Visit, order: &Order, story: &Story) -> Markup {
 
 fn ledger(visit: &Visit, entry: &HistoryEntry, story: &Story, has_document: bool) -> Markup {
     let (id, code) = (entry.payment.id, entry.receipt.code);
+    // The proof of a refusal can show the payer's balance, and that of a seizure names its order.
+    let tells_too_much = code.is_refused() || is_seizure(&entry.receipt);
     html! {
         p.quiet { "Id " (cell::code(id)) }
         section { h2 { "Timeline" } (story.list()) }
-        // The proof of a refusal can show the payer's balance.
-        @if weight(code) < 3 && !(code.is_refused() && visit.own_merchant().is_some()) {
+        @if weight(code) < 3 && !(tells_too_much && visit.own_merchant().is_some()) {
             @if has_document {
                 (frame::proof(&format!("/v1/payments/{id}/document/proof"), "this outcome and the document’s fingerprint"))
                 (records::with_document())

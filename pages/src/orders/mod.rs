@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use tokio::time::timeout;
 use tributary_client::{
-    AccountClass, AccountId, Amount, HistoryEntry, Link, Payment, PaymentKind, TimeMs,
+    AccountClass, AccountId, Amount, HistoryEntry, Link, Payment, PaymentKind, Receipt, TimeMs,
 };
 use tributary_database::index::{Coverage, Related};
 use tributary_database::texts::Texts;
@@ -42,7 +42,8 @@ impl Order {
         let payments: Vec<_> = entries.iter().map(|it| it.payment).collect();
         let (texts, (related, coverage)) =
             tokio::join!(visit.texts(&payments), related(visit, &entries));
-        let mut all: Vec<_> = entries.into_iter().zip(texts).map(Self::new).collect();
+        let all = entries.into_iter().zip(texts).map(|(entry, it)| Self::new(visit, entry, it));
+        let mut all: Vec<_> = all.collect();
         for (order, related) in all.iter_mut().zip(related) {
             let is_known = is_covered(coverage, order.entry.time) && !related.is_cut;
             if order.is_sale() && is_known {
@@ -64,14 +65,18 @@ impl Order {
     /// From the ledger, so it is right at once after a refund.
     pub async fn one(visit: &Visit, entry: HistoryEntry) -> Self {
         let texts = visit.texts(&[entry.payment]).await.pop().unwrap_or_default();
-        let mut order = Self::new((entry, texts));
+        let mut order = Self::new(visit, entry, texts);
         if order.is_sale() {
             order.ask_ledger(visit).await;
         }
         order
     }
 
-    fn new((entry, texts): (HistoryEntry, Texts)) -> Self {
+    /// A merchant learns nothing of orders, so it sees a seizure as a plain payment.
+    fn new(visit: &Visit, mut entry: HistoryEntry, texts: Texts) -> Self {
+        if visit.own_merchant().is_some() && is_seizure(&entry.receipt) {
+            entry.receipt.detail = Amount::ZERO;
+        }
         Self { entry, texts, legs: Vec::new(), refunded: None }
     }
 
@@ -79,7 +84,7 @@ impl Order {
         let (client, payment) = (&visit.client, self.entry.payment);
         self.refunded = client.refunded_if_kept(&payment, self.entry.time).await.ok().flatten();
         self.legs = match self.entry.receipt.link() {
-            None => vec![payment],
+            None | Some(Link::FeeOf(_)) => vec![payment],
             Some(_) => {
                 let split = client.find_split(payment.id, Some(payment.debit)).await;
                 split.ok().filter(|it| it.is_complete).map(|it| it.legs).unwrap_or_default()
@@ -89,10 +94,11 @@ impl Order {
 
     /// A customer has paid a merchant.
     pub fn is_sale(&self) -> bool {
-        self.entry.payment.kind == PaymentKind::Payment && self.entry.receipt.code.is_committed()
+        let HistoryEntry { payment, receipt, .. } = &self.entry;
+        payment.kind == PaymentKind::Payment && receipt.code.is_committed() && !is_seizure(receipt)
     }
 
-    /// The ledger knows no fees. The largest leg counts as the sale, and the others as shares of it.
+    /// The ledger does not mark a marketplace's fee. The largest leg counts as the sale, and the others as shares of it.
     pub fn is_share(&self) -> bool {
         let largest = self.legs.iter().rev().max_by_key(|it| it.amount);
         largest.is_some_and(|it| it.id != self.entry.payment.id)
@@ -128,6 +134,10 @@ impl Order {
     pub fn link(&self) -> Cell {
         cell::payment(&self.entry.payment, &self.texts)
     }
+}
+
+pub fn is_seizure(receipt: &Receipt) -> bool {
+    matches!(receipt.link(), Some(Link::SeizedBy(_)))
 }
 
 /// For the first entries, as far as the index answers.

@@ -31,6 +31,9 @@ pub async fn facts(visit: &Visit, order: &Order) -> Vec<(&'static str, Markup)> 
     all.extend(match order.entry.receipt.link() {
         Some(Link::RefundOf(id)) => Some(("Refund of", link(id, payment.credit))),
         Some(Link::CaptureOf(id)) => Some(("From the hold", link(id, payment.debit))),
+        Some(Link::FeeOf(id)) if visit.own_merchant().is_none() => {
+            Some(("Fee for", link(id, payment.debit)))
+        }
         _ => None,
     });
     all
