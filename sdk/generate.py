@@ -8,6 +8,8 @@ from typing import Any
 
 # The description has them as strings. The SDKs make integers of them.
 AMOUNTS = (
+    "fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today",
+    "received_this_month",
     "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out",
     "received", "refunded", "refunded_before", "released", "remaining",
     "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed",

@@ -270,6 +270,41 @@ test("wires, windows and a supply", async () => {
   await assert.rejects(issue, { outcome: "not_accepted", code: "no_headroom" });
 });
 
+test("a policy refuses and charges the customers with its tag", async () => {
+  const { name, order, has } = await market("ts-wallet");
+  const text = `[[rule]]
+name = "basic"
+when = { payer_tags = "ts", payer_level = 0, currency = "GBP", paid_today_above = "5.00" }
+then = "refuse"
+[[rule]]
+name = "fee"
+when = { payer_tags = "ts", currency = "GBP" }
+then.fee = { to = "ts-wallet", fixed = "0.10" }`;
+  const wrong = api.publishPolicy(name, text.replace("payer_level", "level"));
+  await assert.rejects(wrong, (it: sdk.TributaryError) => it.problem?.mistakes?.[0]?.line === 3);
+  assert.deepEqual([await api.publishPolicy(name, text)], await take(api.policyVersions(name)));
+  assert.deepEqual((await api.releasePolicy(name, { version: 1 })).release, { version: 1 });
+  assert.deepEqual((await api.changeTags(name, { add: ["ts"] })).tags, ["ts"]);
+  const payment = { ...order(600n), fee_max: 10n };
+  await assert.rejects(api.pay("a", payment), (it: sdk.TributaryError) => it.problem?.rule?.name === "basic");
+  assert.equal((await api.setLevel(name, { level: 1 })).level, 1);
+  const paid = await api.pay("b", payment);
+  assert.equal(paid.fees?.[0]?.amount, 10n);
+  await has(9_390n);
+  const { totals, policies } = await api.getCustomerCompliance(name);
+  assert.equal(totals?.paid_today, 600n);
+  assert.deepEqual((await api.getPaymentPolicies(paid.id)).payer, policies);
+  await api.withdrawPolicy(name);
+  assert.equal((await take(api.policies())).find((it) => it.name === name)?.release, undefined);
+  assert.equal((await take(api.policyReleases(name))).length, 2);
+
+  const block = { regulator: "none", id: "1", customer: name, measure: "block", document: "ab".repeat(32) } as const;
+  await assert.rejects(api.dryRunOrder(block), /no regulator/);
+  await assert.rejects(api.submitOrder({ ...block, expires_ms: 1 }), /no regulator/);
+  assert.deepEqual(await take(api.orders({ customer: name })), []);
+  await assert.rejects(api.orderProof(paid.id, paid.payer), /no such order/);
+});
+
 test("a marketplace keeps its words, takes a fee, refunds and withdraws", async () => {
   const [name, currency, metadata] = ["ts-place", "GBP", { net: "007", paid: "yes" }];
   const { order } = await market(name);

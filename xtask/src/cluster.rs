@@ -37,8 +37,10 @@ impl Cluster {
 
     /// `under` is a program that runs the gateway, with its arguments, or empty.
     pub fn start_gateway(&mut self, under: &[&str], options: &[&str]) -> Result<Gateway> {
-        let mut create =
-            self.command(&[], "api keys create tests --scopes pay,refund,read,admin,settle");
+        let mut create = self.command(
+            &[],
+            "api keys create tests --scopes pay,refund,read,admin,settle,compliance,alerts",
+        );
         let key = command::read(&mut create)?.trim().to_owned();
         let log = self.folder.join("gateway.log");
         let started =

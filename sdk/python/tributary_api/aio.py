@@ -241,6 +241,66 @@ class AsyncClient(AsyncCalls):
         request = target("DELETE /v1/api-keys/{id}", key_id, query)
         return cast(m.RevokedKey, await self._send(request, is_repeatable=False))
 
+    async def get_customer_compliance(self, customer: str) -> m.CustomerCompliance:
+        """Its level, tags, totals and restrictions."""
+        request = target("GET /v1/customers/{customer}/compliance", customer)
+        return cast(m.CustomerCompliance, await self._send(request))
+
+    async def set_level(self, customer: str, level: m.NewLevel) -> m.CustomerCompliance:
+        request = target("PUT /v1/customers/{customer}/level", customer)
+        return cast(m.CustomerCompliance, await self._send(request, level))
+
+    async def change_tags(self, customer: str, change: m.TagChange) -> m.CustomerCompliance:
+        request = target("POST /v1/customers/{customer}/tags", customer)
+        return cast(m.CustomerCompliance, await self._send(request, change))
+
+    async def publish_policy(self, name: str, text: str) -> m.PolicyVersion:
+        """`text` is TOML. After a `NotAcceptedError`, `problem["mistakes"]` has the lines."""
+        version = m.NewPolicyVersion(name=name, text=text)
+        return cast(m.PolicyVersion, await self._send(target("POST /v1/policies"), version))
+
+    def policies(self) -> AsyncGenerator[m.Policy, None]:
+        return self._list(target("GET /v1/policies"))
+
+    def policy_versions(
+        self, name: str, query: m.ListPolicyVersionsQuery | None = None
+    ) -> AsyncGenerator[m.PolicyVersion, None]:
+        return self._list(target("GET /v1/policies/{name}/versions", name, query))
+
+    def policy_releases(
+        self, name: str, query: m.ListPolicyReleasesQuery | None = None
+    ) -> AsyncGenerator[m.PolicyRelease, None]:
+        return self._list(target("GET /v1/policies/{name}/releases", name, query))
+
+    async def release_policy(self, name: str, release: m.NewPolicyRelease) -> m.Policy:
+        """It replaces the policy's release before it."""
+        return cast(m.Policy, await self._send(target("PUT /v1/policies/{name}/release", name), release))
+
+    async def withdraw_policy(self, name: str) -> m.Policy:
+        return cast(m.Policy, await self._send(target("DELETE /v1/policies/{name}/release", name)))
+
+    async def get_payment_policies(
+        self, payment_id: str, query: m.GetPaymentPoliciesQuery | None = None
+    ) -> m.PaymentPolicies:
+        request = target("GET /v1/payments/{id}/policies", payment_id, query)
+        return cast(m.PaymentPolicies, await self._send(request))
+
+    async def dry_run_order(self, order: m.NewOrder) -> m.OrderDryRun:
+        """Gives the hash that the regulator's keys sign."""
+        return cast(m.OrderDryRun, await self._send(target("POST /v1/dry-runs/orders"), order))
+
+    async def submit_order(self, order: m.NewOrder) -> m.RegulatorOrder:
+        """Repeating it changes nothing, so it needs no key."""
+        return cast(m.RegulatorOrder, await self._send(target("POST /v1/orders"), order))
+
+    def orders(self, query: m.ListOrdersQuery | None = None) -> AsyncGenerator[m.RegulatorOrder, None]:
+        return self._list(target("GET /v1/orders", query=query))
+
+    async def order_proof(self, operation: str, account: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        query = {"account": account}
+        return await self._file(target("GET /v1/orders/{operation}/proof", operation, query))
+
     async def add_document(self, document: m.NewDocument) -> m.DocumentRecord:
         """Repeating it changes nothing, so it needs no key. The same holds for the next two."""
         return cast(m.DocumentRecord, await self._send(target("POST /v1/records"), document))

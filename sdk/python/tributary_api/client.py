@@ -241,6 +241,66 @@ class Client(Calls):
         request = target("DELETE /v1/api-keys/{id}", key_id, query)
         return cast(m.RevokedKey, self._send(request, is_repeatable=False))
 
+    def get_customer_compliance(self, customer: str) -> m.CustomerCompliance:
+        """Its level, tags, totals and restrictions."""
+        request = target("GET /v1/customers/{customer}/compliance", customer)
+        return cast(m.CustomerCompliance, self._send(request))
+
+    def set_level(self, customer: str, level: m.NewLevel) -> m.CustomerCompliance:
+        request = target("PUT /v1/customers/{customer}/level", customer)
+        return cast(m.CustomerCompliance, self._send(request, level))
+
+    def change_tags(self, customer: str, change: m.TagChange) -> m.CustomerCompliance:
+        request = target("POST /v1/customers/{customer}/tags", customer)
+        return cast(m.CustomerCompliance, self._send(request, change))
+
+    def publish_policy(self, name: str, text: str) -> m.PolicyVersion:
+        """`text` is TOML. After a `NotAcceptedError`, `problem["mistakes"]` has the lines."""
+        version = m.NewPolicyVersion(name=name, text=text)
+        return cast(m.PolicyVersion, self._send(target("POST /v1/policies"), version))
+
+    def policies(self) -> Iterator[m.Policy]:
+        return self._list(target("GET /v1/policies"))
+
+    def policy_versions(
+        self, name: str, query: m.ListPolicyVersionsQuery | None = None
+    ) -> Iterator[m.PolicyVersion]:
+        return self._list(target("GET /v1/policies/{name}/versions", name, query))
+
+    def policy_releases(
+        self, name: str, query: m.ListPolicyReleasesQuery | None = None
+    ) -> Iterator[m.PolicyRelease]:
+        return self._list(target("GET /v1/policies/{name}/releases", name, query))
+
+    def release_policy(self, name: str, release: m.NewPolicyRelease) -> m.Policy:
+        """It replaces the policy's release before it."""
+        return cast(m.Policy, self._send(target("PUT /v1/policies/{name}/release", name), release))
+
+    def withdraw_policy(self, name: str) -> m.Policy:
+        return cast(m.Policy, self._send(target("DELETE /v1/policies/{name}/release", name)))
+
+    def get_payment_policies(
+        self, payment_id: str, query: m.GetPaymentPoliciesQuery | None = None
+    ) -> m.PaymentPolicies:
+        request = target("GET /v1/payments/{id}/policies", payment_id, query)
+        return cast(m.PaymentPolicies, self._send(request))
+
+    def dry_run_order(self, order: m.NewOrder) -> m.OrderDryRun:
+        """Gives the hash that the regulator's keys sign."""
+        return cast(m.OrderDryRun, self._send(target("POST /v1/dry-runs/orders"), order))
+
+    def submit_order(self, order: m.NewOrder) -> m.RegulatorOrder:
+        """Repeating it changes nothing, so it needs no key."""
+        return cast(m.RegulatorOrder, self._send(target("POST /v1/orders"), order))
+
+    def orders(self, query: m.ListOrdersQuery | None = None) -> Iterator[m.RegulatorOrder]:
+        return self._list(target("GET /v1/orders", query=query))
+
+    def order_proof(self, operation: str, account: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        query = {"account": account}
+        return self._file(target("GET /v1/orders/{operation}/proof", operation, query))
+
     def add_document(self, document: m.NewDocument) -> m.DocumentRecord:
         """Repeating it changes nothing, so it needs no key. The same holds for the next two."""
         return cast(m.DocumentRecord, self._send(target("POST /v1/records"), document))

@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"])
+AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"])
 
 AccountTexts = TypedDict("AccountTexts", {
     "description": NotRequired['str | None'],
@@ -39,6 +39,12 @@ ApiKey = TypedDict("ApiKey", {
 ApiKeyList = TypedDict("ApiKeyList", {
     "data": 'list[ApiKey]',
     "next": NotRequired['str | None'],
+})
+
+AppliedPolicy = TypedDict("AppliedPolicy", {
+    "owner": 'PolicyOwner',
+    "policy": 'str',
+    "version": 'int',
 })
 
 Asset = TypedDict("Asset", {
@@ -124,6 +130,17 @@ Customer = TypedDict("Customer", {
     "status": 'str',
 })
 
+CustomerCompliance = TypedDict("CustomerCompliance", {
+    "blocked_amount": 'int',
+    "evidence": NotRequired['str | None'],
+    "id": 'str',
+    "is_blocked": 'bool',
+    "level": 'int',
+    "policies": 'list[AppliedPolicy]',
+    "tags": 'list[str]',
+    "totals": NotRequired['CustomerTotals'],
+})
+
 CustomerList = TypedDict("CustomerList", {
     "data": 'list[ListedCustomer]',
     "next": NotRequired['str | None'],
@@ -134,6 +151,13 @@ CustomerSigners = TypedDict("CustomerSigners", {
     "reset": NotRequired['OpenReset | None'],
     "signers": NotRequired['SignerKeys | None'],
     "version": NotRequired['int | None'],
+})
+
+CustomerTotals = TypedDict("CustomerTotals", {
+    "paid_this_month": 'int',
+    "paid_today": 'int',
+    "received_this_month": 'int',
+    "received_today": 'int',
 })
 
 CustomerUpdate = TypedDict("CustomerUpdate", {
@@ -173,6 +197,10 @@ DocumentRecord = TypedDict("DocumentRecord", {
 })
 
 DryRun = TypedDict("DryRun", {
+    "approval_expires_ms": NotRequired['int | None'],
+    "approval_hash": NotRequired['str | None'],
+    "approvals": NotRequired['list[NeededApproval] | None'],
+    "fees": NotRequired['list[DueFee] | None'],
     "id": 'str',
     "is_covered": NotRequired['bool | None'],
     "joint_expires_ms": NotRequired['int | None'],
@@ -182,7 +210,13 @@ DryRun = TypedDict("DryRun", {
     "payer": 'str',
     "payer_type": 'AccountType',
     "refusal": NotRequired['str | None'],
+    "rule": NotRequired['PolicyRule'],
     "signing_hash": 'str',
+})
+
+DueFee = TypedDict("DueFee", {
+    "amount": 'int',
+    "payee": 'str',
 })
 
 Event = TypedDict("Event", {
@@ -201,6 +235,12 @@ EventList = TypedDict("EventList", {
     "has_more": 'bool',
     "index": NotRequired['IndexCoverage'],
     "next": 'str',
+})
+
+Fee = TypedDict("Fee", {
+    "amount": 'int',
+    "id": 'str',
+    "payee": 'str',
 })
 
 Headroom = TypedDict("Headroom", {
@@ -224,6 +264,8 @@ Hold = TypedDict("Hold", {
     "captured": NotRequired['int | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "id": 'str',
     "is_open": 'bool',
     "metadata": NotRequired['dict[str, str] | None'],
@@ -286,6 +328,11 @@ LegRefund = TypedDict("LegRefund", {
 
 LegStatus: TypeAlias = 'Literal["refunded", "already_refunded", "pending", "refused", "not_accepted", "unknown"]'
 
+LiftedOrder = TypedDict("LiftedOrder", {
+    "id": 'str',
+    "regulator": 'str',
+})
+
 ListedCustomer = TypedDict("ListedCustomer", {
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -340,6 +387,17 @@ MerchantUpdate = TypedDict("MerchantUpdate", {
     "sees_customers": NotRequired['bool | None'],
 })
 
+Mistake = TypedDict("Mistake", {
+    "line": 'int',
+    "text": 'str',
+})
+
+NeededApproval = TypedDict("NeededApproval", {
+    "keys": 'list[str]',
+    "rule": NotRequired['PolicyRule'],
+    "threshold": 'int',
+})
+
 NewCapture = TypedDict("NewCapture", {
     "amount": 'int',
     "currency": 'str',
@@ -373,9 +431,11 @@ NewDocument = TypedDict("NewDocument", {
 
 NewHold = TypedDict("NewHold", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "metadata": NotRequired['dict[str, str] | None'],
@@ -394,6 +454,11 @@ NewLeg = TypedDict("NewLeg", {
     "payee_type": NotRequired['AccountType | None'],
 })
 
+NewLevel = TypedDict("NewLevel", {
+    "evidence": NotRequired['str | None'],
+    "level": 'int',
+})
+
 NewMerchant = TypedDict("NewMerchant", {
     "currency": 'str',
     "description": NotRequired['str | None'],
@@ -408,11 +473,27 @@ NewMerchantKey = TypedDict("NewMerchantKey", {
     "refunds": NotRequired['bool'],
 })
 
+NewOrder = TypedDict("NewOrder", {
+    "amount": NotRequired['int | None'],
+    "customer": NotRequired['str | None'],
+    "document": 'str',
+    "expires_ms": NotRequired['int | None'],
+    "id": 'str',
+    "lifts": NotRequired['LiftedOrder | None'],
+    "measure": 'OrderMeasure',
+    "merchant": NotRequired['str | None'],
+    "regulator": 'str',
+    "signatures": NotRequired['list[SignerSignature]'],
+    "to": NotRequired['str | None'],
+})
+
 NewPayment = TypedDict("NewPayment", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "idempotency_key": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
@@ -427,6 +508,18 @@ NewPayment = TypedDict("NewPayment", {
 })
 
 NewPayments: TypeAlias = 'NewPayment | list[NewPayment]'
+
+NewPolicyRelease = TypedDict("NewPolicyRelease", {
+    "canary": NotRequired['PolicyCanary | None'],
+    "currency": NotRequired['str | None'],
+    "slots": NotRequired['PolicySlots | None'],
+    "version": NotRequired['int | None'],
+})
+
+NewPolicyVersion = TypedDict("NewPolicyVersion", {
+    "name": 'str',
+    "text": 'str',
+})
 
 NewRefund = TypedDict("NewRefund", {
     "amount": NotRequired['int'],
@@ -464,9 +557,11 @@ NewSignersOrder = TypedDict("NewSignersOrder", {
 })
 
 NewSplit = TypedDict("NewSplit", {
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "legs": 'list[NewLeg]',
@@ -495,9 +590,11 @@ NewWebhook = TypedDict("NewWebhook", {
 
 NewWithdrawal = TypedDict("NewWithdrawal", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "customer": NotRequired['str | None'],
     "description": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "merchant": NotRequired['str | None'],
@@ -525,6 +622,25 @@ Opened = TypedDict("Opened", {
     "status": 'str',
 })
 
+OrderDryRun = TypedDict("OrderDryRun", {
+    "account": 'str',
+    "expires_ms": 'int',
+    "keys": 'list[str]',
+    "signing_hash": 'str',
+    "threshold": 'int',
+})
+
+OrderList = TypedDict("OrderList", {
+    "data": 'list[RegulatorOrder]',
+    "next": NotRequired['str | None'],
+})
+
+OrderMeasure: TypeAlias = 'Literal["block", "block_amount", "seize", "lift"]'
+
+OrderProofFile = TypedDict("OrderProofFile", {
+    "outcome": 'dict[str, Any]',
+})
+
 OtherLeg = TypedDict("OtherLeg", {
     "amount": 'int',
     "id": 'str',
@@ -547,6 +663,9 @@ Payment = TypedDict("Payment", {
     "code": 'str',
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "fee_of": NotRequired['str | None'],
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "id": 'str',
     "is_foreign": NotRequired['bool | None'],
     "is_open": NotRequired['bool | None'],
@@ -567,6 +686,8 @@ Payment = TypedDict("Payment", {
     "released": NotRequired['int | None'],
     "remaining": NotRequired['int | None'],
     "replayed": NotRequired['bool | None'],
+    "rule": NotRequired['PolicyRule'],
+    "seized_by": NotRequired['str | None'],
     "state": NotRequired['str | None'],
     "status": 'Status',
     "texts_erased": NotRequired['bool | None'],
@@ -587,9 +708,70 @@ PaymentList = TypedDict("PaymentList", {
     "next": NotRequired['str | None'],
 })
 
+PaymentPolicies = TypedDict("PaymentPolicies", {
+    "payee": NotRequired['list[AppliedPolicy] | None'],
+    "payer": NotRequired['list[AppliedPolicy] | None'],
+})
+
 PaymentSignatures = TypedDict("PaymentSignatures", {
     "expires_ms": 'int',
     "signatures": 'list[SignerSignature]',
+})
+
+Policy = TypedDict("Policy", {
+    "institution": NotRequired['int | None'],
+    "name": 'str',
+    "newest_version": 'int',
+    "owner": 'PolicyOwner',
+    "release": NotRequired['PolicyRelease'],
+    "warning": NotRequired['str | None'],
+})
+
+PolicyCanary = TypedDict("PolicyCanary", {
+    "basis_points": 'int',
+    "version": 'int',
+})
+
+PolicyList = TypedDict("PolicyList", {
+    "data": 'list[Policy]',
+})
+
+PolicyOwner: TypeAlias = 'Literal["institution", "cluster"]'
+
+PolicyRelease = TypedDict("PolicyRelease", {
+    "canary": NotRequired['PolicyCanary'],
+    "currency": NotRequired['str | None'],
+    "institution": NotRequired['int | None'],
+    "slots": NotRequired['PolicySlots'],
+    "time": NotRequired['str | None'],
+    "version": NotRequired['int | None'],
+})
+
+PolicyReleaseList = TypedDict("PolicyReleaseList", {
+    "data": 'list[PolicyRelease]',
+})
+
+PolicyRule = TypedDict("PolicyRule", {
+    "name": 'str',
+    "owner": 'PolicyOwner',
+    "policy": 'str',
+    "version": 'int',
+})
+
+PolicySlots = TypedDict("PolicySlots", {
+    "first": 'int',
+    "last": 'int',
+})
+
+PolicyVersion = TypedDict("PolicyVersion", {
+    "text": 'str',
+    "time": 'str',
+    "version": 'int',
+})
+
+PolicyVersionList = TypedDict("PolicyVersionList", {
+    "data": 'list[PolicyVersion]',
+    "next": NotRequired['str | None'],
 })
 
 Position = TypedDict("Position", {
@@ -618,9 +800,11 @@ Problem = TypedDict("Problem", {
     "field": NotRequired['str | None'],
     "first_id": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "mistakes": NotRequired['list[Mistake] | None'],
     "other_legs": NotRequired['list[OtherLeg] | None'],
     "restore": NotRequired['Restore'],
     "resume": NotRequired['str | None'],
+    "rule": NotRequired['PolicyRule'],
     "type": 'str',
     "url": NotRequired['str | None'],
 })
@@ -669,6 +853,22 @@ RefundList = TypedDict("RefundList", {
     "data": 'list[Payment]',
     "index": 'IndexCoverage',
     "is_cut": 'bool',
+})
+
+RegulatorOrder = TypedDict("RegulatorOrder", {
+    "account": 'str',
+    "account_type": 'AccountType',
+    "amount": NotRequired['int | None'],
+    "document": 'str',
+    "id": 'str',
+    "is_in_force": NotRequired['bool | None'],
+    "lifts": NotRequired['LiftedOrder'],
+    "measure": 'OrderMeasure',
+    "operation": 'str',
+    "payment": NotRequired['str | None'],
+    "regulator": 'str',
+    "time": NotRequired['str | None'],
+    "to": NotRequired['str | None'],
 })
 
 Restore = TypedDict("Restore", {
@@ -727,6 +927,8 @@ Split = TypedDict("Split", {
     "amount_refunded": NotRequired['int | None'],
     "capture_of": NotRequired['str | None'],
     "currency": 'str',
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "id": 'str',
     "is_complete": 'bool',
     "legs": 'list[Payment]',
@@ -755,6 +957,12 @@ Supply = TypedDict("Supply", {
     "redeemed": 'int',
     "supply": 'int',
     "supply_max": 'int',
+})
+
+TagChange = TypedDict("TagChange", {
+    "add": NotRequired['list[str]'],
+    "evidence": NotRequired['str | None'],
+    "remove": NotRequired['list[str]'],
 })
 
 Webhook = TypedDict("Webhook", {
@@ -940,6 +1148,17 @@ GetStatementQuery = TypedDict("GetStatementQuery", {
     "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
 })
 
+ListOrdersQuery = TypedDict("ListOrdersQuery", {
+    "customer": NotRequired['str'],
+    "merchant": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+})
+
+GetOrderProofQuery = TypedDict("GetOrderProofQuery", {
+    "account": 'str',
+})
+
 ListPaymentsQuery = TypedDict("ListPaymentsQuery", {
     "customer": NotRequired['str'],
     "merchant": NotRequired['str'],
@@ -964,9 +1183,23 @@ GetPaymentDocumentQuery = TypedDict("GetPaymentDocumentQuery", {
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
+GetPaymentPoliciesQuery = TypedDict("GetPaymentPoliciesQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
 ListRefundsQuery = TypedDict("ListRefundsQuery", {
     "payer": NotRequired['str'],
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
+ListPolicyReleasesQuery = TypedDict("ListPolicyReleasesQuery", {
+    "owner": NotRequired['Literal["institution", "cluster"]'],
+})
+
+ListPolicyVersionsQuery = TypedDict("ListPolicyVersionsQuery", {
+    "owner": NotRequired['Literal["institution", "cluster"]'],
+    "cursor": NotRequired['int'],
 })
 
 ListPositionsQuery = TypedDict("ListPositionsQuery", {
@@ -1022,4 +1255,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "POST /v1/customers/{customer}/freeze", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

@@ -82,6 +82,26 @@ export declare class Client {
     merchantKeys(merchant: string, query?: m.ListMerchantKeysQuery): AsyncGenerator<m.ApiKey, void>;
     apiKeys(query?: m.ListApiKeysQuery): AsyncGenerator<m.ApiKey, void>;
     revokeApiKey(keyId: string, query?: m.RevokeApiKeyQuery): Promise<m.RevokedKey>;
+    /** Its level, tags, totals and restrictions. */
+    getCustomerCompliance(customer: string): Promise<m.CustomerCompliance>;
+    setLevel(customer: string, level: m.NewLevel): Promise<m.CustomerCompliance>;
+    changeTags(customer: string, change: m.TagChange): Promise<m.CustomerCompliance>;
+    /** `text` is TOML. After a `NotAcceptedError`, `problem.mistakes` has the lines. */
+    publishPolicy(name: string, text: string): Promise<m.PolicyVersion>;
+    policies(): AsyncGenerator<m.Policy, void>;
+    policyVersions(name: string, query?: m.ListPolicyVersionsQuery): AsyncGenerator<m.PolicyVersion, void>;
+    policyReleases(name: string, query?: m.ListPolicyReleasesQuery): AsyncGenerator<m.PolicyRelease, void>;
+    /** It replaces the policy's release before it. */
+    releasePolicy(name: string, release: m.NewPolicyRelease): Promise<m.Policy>;
+    withdrawPolicy(name: string): Promise<m.Policy>;
+    getPaymentPolicies(paymentId: string, query?: m.GetPaymentPoliciesQuery): Promise<m.PaymentPolicies>;
+    /** Gives the hash that the regulator's keys sign. */
+    dryRunOrder(order: m.NewOrder): Promise<m.OrderDryRun>;
+    /** Repeating it changes nothing, so it needs no key. */
+    submitOrder(order: m.NewOrder): Promise<m.RegulatorOrder>;
+    orders(query?: m.ListOrdersQuery): AsyncGenerator<m.RegulatorOrder, void>;
+    /** A file for `tributary proofs verify`. */
+    orderProof(operation: string, account: string): Promise<Uint8Array>;
     /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
     addDocument(document: m.NewDocument): Promise<m.DocumentRecord>;
     confirmDocument(subject: string, document: string): Promise<m.DocumentRecord>;

@@ -233,6 +233,54 @@ export class Client {
     async revokeApiKey(keyId, query) {
         return this.#send(target("DELETE /v1/api-keys/{id}", keyId, query), false);
     }
+    /** Its level, tags, totals and restrictions. */
+    async getCustomerCompliance(customer) {
+        return this.#send(target("GET /v1/customers/{customer}/compliance", customer));
+    }
+    async setLevel(customer, level) {
+        return this.#send({ ...target("PUT /v1/customers/{customer}/level", customer), body: structuredClone(level) });
+    }
+    async changeTags(customer, change) {
+        return this.#send({ ...target("POST /v1/customers/{customer}/tags", customer), body: structuredClone(change) });
+    }
+    /** `text` is TOML. After a `NotAcceptedError`, `problem.mistakes` has the lines. */
+    async publishPolicy(name, text) {
+        return this.#send({ ...target("POST /v1/policies"), body: { name, text } });
+    }
+    policies() {
+        return this.#list(target("GET /v1/policies"));
+    }
+    policyVersions(name, query) {
+        return this.#list(target("GET /v1/policies/{name}/versions", name, query));
+    }
+    policyReleases(name, query) {
+        return this.#list(target("GET /v1/policies/{name}/releases", name, query));
+    }
+    /** It replaces the policy's release before it. */
+    async releasePolicy(name, release) {
+        return this.#send({ ...target("PUT /v1/policies/{name}/release", name), body: structuredClone(release) });
+    }
+    async withdrawPolicy(name) {
+        return this.#send(target("DELETE /v1/policies/{name}/release", name));
+    }
+    async getPaymentPolicies(paymentId, query) {
+        return this.#send(target("GET /v1/payments/{id}/policies", paymentId, query));
+    }
+    /** Gives the hash that the regulator's keys sign. */
+    async dryRunOrder(order) {
+        return this.#send({ ...target("POST /v1/dry-runs/orders"), body: structuredClone(order) });
+    }
+    /** Repeating it changes nothing, so it needs no key. */
+    async submitOrder(order) {
+        return this.#send({ ...target("POST /v1/orders"), body: structuredClone(order) });
+    }
+    orders(query) {
+        return this.#list(target("GET /v1/orders", "", query));
+    }
+    /** A file for `tributary proofs verify`. */
+    async orderProof(operation, account) {
+        return this.#file(target("GET /v1/orders/{operation}/proof", operation, { account }));
+    }
     /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
     async addDocument(document) {
         return this.#send({ ...target("POST /v1/records"), body: structuredClone(document) });

@@ -30,6 +30,11 @@ export interface ApiKeyList {
     data: Array<ApiKey>;
     next?: string | null;
 }
+export interface AppliedPolicy {
+    owner: PolicyOwner;
+    policy: string;
+    version: number;
+}
 export interface Asset {
     currency: string;
     decimals: number;
@@ -101,6 +106,16 @@ export interface Customer {
     name?: string | null;
     status: string;
 }
+export interface CustomerCompliance {
+    blocked_amount: bigint;
+    evidence?: string | null;
+    id: string;
+    is_blocked: boolean;
+    level: number;
+    policies: Array<AppliedPolicy>;
+    tags: Array<string>;
+    totals?: CustomerTotals;
+}
 export interface CustomerList {
     data: Array<ListedCustomer>;
     next?: string | null;
@@ -110,6 +125,12 @@ export interface CustomerSigners {
     reset?: OpenReset | null;
     signers?: SignerKeys | null;
     version?: number | null;
+}
+export interface CustomerTotals {
+    paid_this_month: bigint;
+    paid_today: bigint;
+    received_this_month: bigint;
+    received_today: bigint;
 }
 export interface CustomerUpdate {
     description?: string | null;
@@ -142,6 +163,10 @@ export interface DocumentRecord {
     subject: string;
 }
 export interface DryRun {
+    approval_expires_ms?: number | null;
+    approval_hash?: string | null;
+    approvals?: Array<NeededApproval> | null;
+    fees?: Array<DueFee> | null;
     id: string;
     is_covered?: boolean | null;
     joint_expires_ms?: number | null;
@@ -151,7 +176,12 @@ export interface DryRun {
     payer: string;
     payer_type: AccountType;
     refusal?: string | null;
+    rule?: PolicyRule;
     signing_hash: string;
+}
+export interface DueFee {
+    amount: bigint;
+    payee: string;
 }
 export interface Event {
     chain: number;
@@ -168,6 +198,11 @@ export interface EventList {
     has_more: boolean;
     index?: IndexCoverage;
     next: string;
+}
+export interface Fee {
+    amount: bigint;
+    id: string;
+    payee: string;
 }
 export interface Headroom {
     cover: bigint;
@@ -188,6 +223,8 @@ export interface Hold {
     captured?: bigint | null;
     currency: string;
     description?: string | null;
+    fees?: Array<Fee> | null;
+    fees_missing?: boolean | null;
     id: string;
     is_open: boolean;
     metadata?: Record<string, string> | null;
@@ -241,6 +278,10 @@ export interface LegRefund {
     status: LegStatus;
 }
 export type LegStatus = "refunded" | "already_refunded" | "pending" | "refused" | "not_accepted" | "unknown";
+export interface LiftedOrder {
+    id: string;
+    regulator: string;
+}
 export interface ListedCustomer {
     description?: string | null;
     display_name?: string | null;
@@ -290,6 +331,15 @@ export interface MerchantUpdate {
     metadata?: Record<string, string> | null;
     sees_customers?: boolean | null;
 }
+export interface Mistake {
+    line: number;
+    text: string;
+}
+export interface NeededApproval {
+    keys: Array<string>;
+    rule?: PolicyRule;
+    threshold: number;
+}
 export interface NewCapture {
     amount: bigint;
     currency: string;
@@ -319,9 +369,11 @@ export interface NewDocument {
 }
 export interface NewHold {
     amount: bigint;
+    approval?: PaymentSignatures | null;
     currency: string;
     description?: string | null;
     document?: string | null;
+    fee_max?: bigint | null;
     id?: string | null;
     joint_signature?: PaymentSignatures | null;
     metadata?: Record<string, string> | null;
@@ -338,6 +390,10 @@ export interface NewLeg {
     payee: string;
     payee_type?: AccountType | null;
 }
+export interface NewLevel {
+    evidence?: string | null;
+    level: number;
+}
 export interface NewMerchant {
     currency: string;
     description?: string | null;
@@ -350,11 +406,26 @@ export interface NewMerchantKey {
     name: string;
     refunds?: boolean;
 }
+export interface NewOrder {
+    amount?: bigint | null;
+    customer?: string | null;
+    document: string;
+    expires_ms?: number | null;
+    id: string;
+    lifts?: LiftedOrder | null;
+    measure: OrderMeasure;
+    merchant?: string | null;
+    regulator: string;
+    signatures?: Array<SignerSignature>;
+    to?: string | null;
+}
 export interface NewPayment {
     amount: bigint;
+    approval?: PaymentSignatures | null;
     currency: string;
     description?: string | null;
     document?: string | null;
+    fee_max?: bigint | null;
     id?: string | null;
     idempotency_key?: string | null;
     joint_signature?: PaymentSignatures | null;
@@ -368,6 +439,16 @@ export interface NewPayment {
     reference?: string | null;
 }
 export type NewPayments = NewPayment | Array<NewPayment>;
+export interface NewPolicyRelease {
+    canary?: PolicyCanary | null;
+    currency?: string | null;
+    slots?: PolicySlots | null;
+    version?: number | null;
+}
+export interface NewPolicyVersion {
+    name: string;
+    text: string;
+}
 export interface NewRefund {
     amount?: bigint;
     currency?: string | null;
@@ -399,9 +480,11 @@ export interface NewSignersOrder {
     version: number;
 }
 export interface NewSplit {
+    approval?: PaymentSignatures | null;
     currency: string;
     description?: string | null;
     document?: string | null;
+    fee_max?: bigint | null;
     id?: string | null;
     joint_signature?: PaymentSignatures | null;
     legs: Array<NewLeg>;
@@ -427,9 +510,11 @@ export interface NewWebhook {
 }
 export interface NewWithdrawal {
     amount: bigint;
+    approval?: PaymentSignatures | null;
     currency: string;
     customer?: string | null;
     description?: string | null;
+    fee_max?: bigint | null;
     id?: string | null;
     joint_signature?: PaymentSignatures | null;
     merchant?: string | null;
@@ -454,6 +539,21 @@ export interface Opened {
     name: string;
     status: string;
 }
+export interface OrderDryRun {
+    account: string;
+    expires_ms: number;
+    keys: Array<string>;
+    signing_hash: string;
+    threshold: number;
+}
+export interface OrderList {
+    data: Array<RegulatorOrder>;
+    next?: string | null;
+}
+export type OrderMeasure = "block" | "block_amount" | "seize" | "lift";
+export interface OrderProofFile {
+    outcome: Record<string, unknown>;
+}
 export interface OtherLeg {
     amount: bigint;
     id: string;
@@ -473,6 +573,9 @@ export interface Payment {
     code: string;
     currency: string;
     description?: string | null;
+    fee_of?: string | null;
+    fees?: Array<Fee> | null;
+    fees_missing?: boolean | null;
     id: string;
     is_foreign?: boolean | null;
     is_open?: boolean | null;
@@ -493,6 +596,8 @@ export interface Payment {
     released?: bigint | null;
     remaining?: bigint | null;
     replayed?: boolean | null;
+    rule?: PolicyRule;
+    seized_by?: string | null;
     state?: string | null;
     status: Status;
     texts_erased?: boolean | null;
@@ -510,9 +615,59 @@ export interface PaymentList {
     index?: IndexCoverage;
     next?: string | null;
 }
+export interface PaymentPolicies {
+    payee?: Array<AppliedPolicy> | null;
+    payer?: Array<AppliedPolicy> | null;
+}
 export interface PaymentSignatures {
     expires_ms: number;
     signatures: Array<SignerSignature>;
+}
+export interface Policy {
+    institution?: number | null;
+    name: string;
+    newest_version: number;
+    owner: PolicyOwner;
+    release?: PolicyRelease;
+    warning?: string | null;
+}
+export interface PolicyCanary {
+    basis_points: number;
+    version: number;
+}
+export interface PolicyList {
+    data: Array<Policy>;
+}
+export type PolicyOwner = "institution" | "cluster";
+export interface PolicyRelease {
+    canary?: PolicyCanary;
+    currency?: string | null;
+    institution?: number | null;
+    slots?: PolicySlots;
+    time?: string | null;
+    version?: number | null;
+}
+export interface PolicyReleaseList {
+    data: Array<PolicyRelease>;
+}
+export interface PolicyRule {
+    name: string;
+    owner: PolicyOwner;
+    policy: string;
+    version: number;
+}
+export interface PolicySlots {
+    first: number;
+    last: number;
+}
+export interface PolicyVersion {
+    text: string;
+    time: string;
+    version: number;
+}
+export interface PolicyVersionList {
+    data: Array<PolicyVersion>;
+    next?: string | null;
 }
 export interface Position {
     cover: bigint;
@@ -538,9 +693,11 @@ export interface Problem {
     field?: string | null;
     first_id?: string | null;
     id?: string | null;
+    mistakes?: Array<Mistake> | null;
     other_legs?: Array<OtherLeg> | null;
     restore?: Restore;
     resume?: string | null;
+    rule?: PolicyRule;
     type: string;
     url?: string | null;
 }
@@ -581,6 +738,21 @@ export interface RefundList {
     data: Array<Payment>;
     index: IndexCoverage;
     is_cut: boolean;
+}
+export interface RegulatorOrder {
+    account: string;
+    account_type: AccountType;
+    amount?: bigint | null;
+    document: string;
+    id: string;
+    is_in_force?: boolean | null;
+    lifts?: LiftedOrder;
+    measure: OrderMeasure;
+    operation: string;
+    payment?: string | null;
+    regulator: string;
+    time?: string | null;
+    to?: string | null;
 }
 export interface Restore {
     backup: string;
@@ -629,6 +801,8 @@ export interface Split {
     amount_refunded?: bigint | null;
     capture_of?: string | null;
     currency: string;
+    fees?: Array<Fee> | null;
+    fees_missing?: boolean | null;
     id: string;
     is_complete: boolean;
     legs: Array<Payment>;
@@ -652,6 +826,11 @@ export interface Supply {
     redeemed: bigint;
     supply: bigint;
     supply_max: bigint;
+}
+export interface TagChange {
+    add?: Array<string>;
+    evidence?: string | null;
+    remove?: Array<string>;
 }
 export interface Webhook {
     account?: string | null;
@@ -811,6 +990,15 @@ export interface GetStatementQuery {
     to?: string;
     format?: "json" | "csv" | "camt.053" | "parquet";
 }
+export interface ListOrdersQuery {
+    customer?: string;
+    merchant?: string;
+    limit?: number;
+    cursor?: string;
+}
+export interface GetOrderProofQuery {
+    account: string;
+}
 export interface ListPaymentsQuery {
     customer?: string;
     merchant?: string;
@@ -832,9 +1020,20 @@ export interface GetPaymentDocumentQuery {
     payer?: string;
     payer_type?: "customer" | "merchant" | "issuer";
 }
+export interface GetPaymentPoliciesQuery {
+    payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
+}
 export interface ListRefundsQuery {
     payer?: string;
     payer_type?: "customer" | "merchant" | "issuer";
+}
+export interface ListPolicyReleasesQuery {
+    owner?: "institution" | "cluster";
+}
+export interface ListPolicyVersionsQuery {
+    owner?: "institution" | "cluster";
+    cursor?: number;
 }
 export interface ListPositionsQuery {
     currency?: string;
@@ -878,4 +1077,4 @@ export interface ListWithdrawalsQuery {
 export interface ReturnWithdrawalQuery {
     unsent?: boolean;
 }
-export type Route = "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "POST /v1/customers/{customer}/freeze" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
+export type Route = "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";

@@ -289,6 +289,68 @@ export class Client {
     return this.#send(target("DELETE /v1/api-keys/{id}", keyId, query), false);
   }
 
+  /** Its level, tags, totals and restrictions. */
+  async getCustomerCompliance(customer: string): Promise<m.CustomerCompliance> {
+    return this.#send(target("GET /v1/customers/{customer}/compliance", customer));
+  }
+
+  async setLevel(customer: string, level: m.NewLevel): Promise<m.CustomerCompliance> {
+    return this.#send({ ...target("PUT /v1/customers/{customer}/level", customer), body: structuredClone(level) });
+  }
+
+  async changeTags(customer: string, change: m.TagChange): Promise<m.CustomerCompliance> {
+    return this.#send({ ...target("POST /v1/customers/{customer}/tags", customer), body: structuredClone(change) });
+  }
+
+  /** `text` is TOML. After a `NotAcceptedError`, `problem.mistakes` has the lines. */
+  async publishPolicy(name: string, text: string): Promise<m.PolicyVersion> {
+    return this.#send({ ...target("POST /v1/policies"), body: { name, text } });
+  }
+
+  policies(): AsyncGenerator<m.Policy, void> {
+    return this.#list(target("GET /v1/policies"));
+  }
+
+  policyVersions(name: string, query?: m.ListPolicyVersionsQuery): AsyncGenerator<m.PolicyVersion, void> {
+    return this.#list(target("GET /v1/policies/{name}/versions", name, query));
+  }
+
+  policyReleases(name: string, query?: m.ListPolicyReleasesQuery): AsyncGenerator<m.PolicyRelease, void> {
+    return this.#list(target("GET /v1/policies/{name}/releases", name, query));
+  }
+
+  /** It replaces the policy's release before it. */
+  async releasePolicy(name: string, release: m.NewPolicyRelease): Promise<m.Policy> {
+    return this.#send({ ...target("PUT /v1/policies/{name}/release", name), body: structuredClone(release) });
+  }
+
+  async withdrawPolicy(name: string): Promise<m.Policy> {
+    return this.#send(target("DELETE /v1/policies/{name}/release", name));
+  }
+
+  async getPaymentPolicies(paymentId: string, query?: m.GetPaymentPoliciesQuery): Promise<m.PaymentPolicies> {
+    return this.#send(target("GET /v1/payments/{id}/policies", paymentId, query));
+  }
+
+  /** Gives the hash that the regulator's keys sign. */
+  async dryRunOrder(order: m.NewOrder): Promise<m.OrderDryRun> {
+    return this.#send({ ...target("POST /v1/dry-runs/orders"), body: structuredClone(order) });
+  }
+
+  /** Repeating it changes nothing, so it needs no key. */
+  async submitOrder(order: m.NewOrder): Promise<m.RegulatorOrder> {
+    return this.#send({ ...target("POST /v1/orders"), body: structuredClone(order) });
+  }
+
+  orders(query?: m.ListOrdersQuery): AsyncGenerator<m.RegulatorOrder, void> {
+    return this.#list(target("GET /v1/orders", "", query));
+  }
+
+  /** A file for `tributary proofs verify`. */
+  async orderProof(operation: string, account: string): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/orders/{operation}/proof", operation, { account }));
+  }
+
   /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
   async addDocument(document: m.NewDocument): Promise<m.DocumentRecord> {
     return this.#send({ ...target("POST /v1/records"), body: structuredClone(document) });
