@@ -56,6 +56,46 @@ impl Cluster {
     }
 }
 
+/// Signed in with the key of an [`Api`].
+pub struct Browser<'a> {
+    api: &'a Api,
+    cookie: String,
+}
+
+impl Api {
+    pub fn browser(&self) -> Browser<'_> {
+        Browser {
+            api: self,
+            cookie: cookie(&self.without_redirects("sign-in", "", &format!("key={}", self.key))),
+        }
+    }
+
+    fn without_redirects(&self, path: &str, cookie: &str, fields: &str) -> Reply {
+        let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
+        let agent: ureq::Agent = agent.max_redirects(0).build().into();
+        let sent =
+            agent.post(format!("{}/app/{path}", self.url)).header("cookie", cookie).send(fields);
+        let (head, mut body) = sent.expect("a reply").into_parts();
+        let text = body.read_to_string().expect("text");
+        Reply { status: head.status.as_u16(), headers: head.headers, text, json: ().into() }
+    }
+}
+
+impl Browser<'_> {
+    pub fn page(&self, path: &str) -> String {
+        page(self.api, &self.cookie, path).text
+    }
+
+    /// Confirms the act of an address, and returns the page that it leads to.
+    #[track_caller]
+    pub fn act(&self, path: &str) -> String {
+        let token = format!("token={}", after(&self.page(path), "name=\"token\" value=\""));
+        let done = self.api.without_redirects(path, &self.cookie, &token);
+        assert_eq!(done.status, 303, "{}", done.text);
+        self.page(done.headers["location"].to_str().expect("ASCII").trim_start_matches("/app/"))
+    }
+}
+
 fn enrol(api: &Api, link: &str, password: &str) -> Reply {
     let (invitation, secret, code) = (after(link, "invitation="), SECRET.1, code(0));
     form(

@@ -1,0 +1,97 @@
+//! The orders of a regulator, by HTTP and on the pages.
+
+use serde_json::{Value, json};
+use tributary_client::Signers;
+use tributary_client::compliance::Regulator;
+use tributary_types::SigningKey;
+
+use super::policies::signed;
+use super::{Api, Reply, market, new_key, payment, with};
+use crate::cluster::Cluster;
+
+fn judge() -> SigningKey {
+    SigningKey::from_seed([2; 32])
+}
+
+fn appoint(cluster: &Cluster) {
+    tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
+        let client = cluster.client().await;
+        let signers = Signers { keys: vec![judge().public()], threshold: 1, reset_delay_ms: None };
+        let (name, institutions) = ("court".parse().expect("a name"), vec![client.institution()]);
+        let appointed = client.compliance().appoint(Regulator { name, signers, institutions });
+        appointed.await.expect("appointed");
+    });
+}
+
+fn order(id: &str, measure: &Value) -> Value {
+    with(
+        json!({"regulator": "court", "id": id, "customer": "ann", "document": "cd".repeat(32)}),
+        measure,
+    )
+}
+
+/// Signs it, and submits it twice.
+fn enforce(api: &Api, order: Value) -> Reply {
+    let dry = api.post("/v1/dry-runs/orders", "", &order).is(200, &json!({"threshold": 1}));
+    let order = with(order, &json!({"expires_ms": dry.json["expires_ms"]}));
+    api.post("/v1/orders", "", &order).has_problem(400, "owner_signature_missing");
+    let order = with(order, &json!({"signatures": signed(&judge(), &dry.field("signing_hash"))}));
+    let first = api.post("/v1/orders", "", &order).is(201, &json!({}));
+    api.post("/v1/orders", "", &order).is(201, &first.json)
+}
+
+#[test]
+fn an_order_blocks_and_seizes_once_and_no_merchant_learns_of_it() {
+    let (mut api, cluster) = market();
+    let block = order("case-1", &json!({"measure": "block"}));
+    api.post("/v1/orders", "", &block).has_problem(403, "forbidden");
+    api.key = new_key(&cluster, "--scopes", "pay,read,compliance");
+    api.post("/v1/dry-runs/orders", "", &block).blames("regulator", "no regulator");
+    appoint(&cluster);
+    api.post("/v1/orders", "", &block).blames("expires_ms", "missing");
+    let wrong = order("case-1", &json!({"measure": "block", "amount": "1"}));
+    api.post("/v1/dry-runs/orders", "", &wrong).blames("measure", "none of them");
+
+    let dry = |amount, refusal: Value| {
+        api.post("/v1/dry-runs", "a", &payment(amount)).is(200, &json!({"refusal": refusal}));
+    };
+    enforce(&api, block).is(201, &json!({"is_in_force": true}));
+    dry(1, json!("debit_account_frozen"));
+    api.pay("blocked", &payment(1)).has_problem(402, "debit_account_frozen");
+    assert!(api.browser().page("accounts/ann").contains("neither pay nor be paid"));
+    let lifts = json!({"regulator": "court", "id": "case-1"});
+    enforce(&api, order("case-2", &json!({"measure": "lift", "lifts": lifts})));
+    enforce(&api, order("case-3", &json!({"measure": "block_amount", "amount": "9000"})));
+    dry(1_000, json!(null));
+    dry(1_001, json!("insufficient_funds"));
+    let restricted = json!({"is_blocked": false, "blocked_amount": "9000"});
+    api.get("/v1/customers/ann/compliance").is(200, &restricted);
+
+    let seize = json!({"measure": "seize", "amount": "2500", "to": "platform"});
+    let seized = enforce(&api, order("case-4", &seize));
+    api.ann_has(7_500);
+    let [operation, id, account] = ["operation", "payment", "account"].map(|it| seized.field(it));
+    let path = format!("/v1/payments/{id}");
+    api.get(&path).is(200, &json!({"seized_by": operation, "amount": "2500"}));
+    let newest = api.get("/v1/orders?customer=ann&limit=3");
+    assert_eq!(newest.json["data"][0], seized.json);
+    let oldest = api.get(&newest.field("next")).is(200, &json!({"next": null}));
+    assert_eq!(oldest.json["data"][0]["is_in_force"], false);
+    let proof = api.get(&format!("/v1/orders/{operation}/proof?account={account}"));
+    let file = cluster.path().join("order.json");
+    std::fs::write(&file, proof.is(200, &json!({})).text).unwrap();
+    cluster.says(&format!("proofs verify {}", file.display()), 0, &[]);
+    assert!(api.browser().page("orders").contains("lift case-1"));
+    assert!(api.browser().page(&format!("payments/{id}")).contains("Seized by"));
+
+    api.key = new_key(&cluster, "--merchant", "platform");
+    api.get(&format!("{path}/proof")).has_problem(403, "forbidden");
+    for path in [&path, "/v1/payments", "/v1/events"] {
+        let text = api.get(path).text;
+        assert!(text.contains(&id) && !text.contains("seiz"), "{text}");
+    }
+    for path in [&format!("payments/{id}"), "merchants/platform/payments"] {
+        let page = api.browser().page(path);
+        assert!(page.contains(&id) && !page.to_lowercase().contains("seiz"), "{page}");
+    }
+}
