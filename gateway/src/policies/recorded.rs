@@ -18,6 +18,8 @@ use crate::problem::Problem;
 
 /// How long a refusal waits for the name of its rule, which only the HF chain has.
 const RULE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Most pages of a history that are searched for one transfer.
+const HISTORY_READS_MAX: usize = 64;
 
 /// The fields `fees` and `fees_missing`.
 #[derive(Debug, Default)]
@@ -87,11 +89,12 @@ impl Caller {
         read.inspect_err(|error| tracing::debug!(%error, "a rule was not named")).ok().flatten()
     }
 
-    /// `outcome` is the place of the payment's deciding outcome.
+    /// `outcome` and `time` are those of the payment's deciding outcome.
     pub async fn policies_of(
         &self,
         payment: &Payment,
         outcome: (ChainId, Position),
+        time: TimeMs,
     ) -> Result<PaymentPolicies, Problem> {
         self.require(Scope::Compliance)?;
         let client = &self.client();
@@ -100,7 +103,7 @@ impl Caller {
                 return Ok::<_, AskError>(None);
             }
             let place = match payment.kind == PaymentKind::Transfer && account.is_user() {
-                true => place_of_transfer(client, payment, account).await?,
+                true => place_of_transfer(client, payment, account, time).await?,
                 false => Some(outcome),
             };
             let Some((chain, position)) = place else { return Ok(None) };
@@ -132,41 +135,49 @@ async fn read_fees(
     Ok(Vec::new())
 }
 
-/// Where the policies of this customer were applied to a transfer.
+/// Where the policies of this customer were applied to a transfer, whose deciding outcome has the time `end`.
 async fn place_of_transfer(
     client: &Client,
     transfer: &Payment,
     customer: AccountId,
+    end: TimeMs,
 ) -> Result<Option<(ChainId, Position)>, AskError> {
+    if let Some(place) = place_in_history(client, transfer, customer, end).await? {
+        return Ok(Some(place));
+    }
+    // One that was refused has moved no money of this customer.
     for chain in client.chains_of(customer) {
         let found = client.outcome_on(chain, transfer.id).await?;
-        let Some(latest) = found.filter(|it| it.payment == Some(*transfer)) else { continue };
-        let left = match customer == transfer.debit {
-            true => departure(client, transfer, latest.time).await?,
-            false => None,
-        };
-        return Ok(left.or(Some((chain, latest.position))));
+        if let Some(found) = found.filter(|it| it.payment == Some(*transfer)) {
+            return Ok(Some((chain, found.position)));
+        }
     }
     Ok(None)
 }
 
-/// A transfer to another chain is tested when it leaves, and only its payer's history has that place.
-async fn departure(
+/// A transfer between chains is tested when it leaves and when it arrives. Only histories have both places.
+async fn place_in_history(
     client: &Client,
     transfer: &Payment,
+    customer: AccountId,
     end: TimeMs,
 ) -> Result<Option<(ChainId, Position)>, AskError> {
-    let parameters = &client.genesis().parameters;
-    let first = transfer.id.time().minus_ms(parameters.id_window_ahead_ms);
-    let last = end.min(transfer.id.time().plus_ms(parameters.id_window_back_ms));
+    let (parameters, made) = (&client.genesis().parameters, transfer.id.time());
+    // The payee's chain has another time, and can get the transfer long after it has left.
+    let last = match customer == transfer.debit {
+        true => end.min(made.plus_ms(parameters.id_window_back_ms)),
+        false => end.plus_ms(parameters.id_window_ahead_ms),
+    };
+    let period = made.minus_ms(parameters.id_window_ahead_ms)..last.plus_ms(1);
     let is_it = |it: &HistoryEntry| it.payment == *transfer && !it.receipt.code.is_refused();
-    let (period, mut cursor) = (first..last.plus_ms(1), None);
-    loop {
-        let page = client.payment_page(transfer.debit, cursor.as_ref(), &period, 1, &is_it).await?;
+    let mut cursor = None;
+    for _ in 0..HISTORY_READS_MAX {
+        let page = client.payment_page(customer, cursor.as_ref(), &period, 1, &is_it).await?;
         match (page.entries.first(), page.next) {
             (Some((chain, entry)), _) => return Ok(Some((*chain, entry.position))),
             (None, None) => return Ok(None),
             (None, next) => cursor = next,
         }
     }
+    Err(AskError::Refused("the customer has too many payments around this transfer".to_owned()))
 }

@@ -42,7 +42,8 @@ pub async fn facts(
     if receipt.is_added_leg(payment.id) {
         return all;
     }
-    let Ok(applied) = caller.policies_of(payment, (*chain, found.position)).await else {
+    let Ok(applied) = caller.policies_of(payment, (*chain, found.position), found.time).await
+    else {
         all.push(("Policies", html! { "not known just now" }));
         return all;
     };

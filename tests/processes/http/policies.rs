@@ -75,6 +75,7 @@ fn a_policy_limits_charges_and_demands_approvals() {
     api.get(&format!("/v1/payments/{before}/policies")).is(200, &json!({"payer": []}));
     api.get(&format!("/v1/payments/{charged}/policies")).is(200, &json!({"payer": applied}));
     the_pages_show_it(&api, &refused, &charged);
+    both_sides_of_a_transfer_are_traced(&api, &applied);
     merchants_learn_nothing(&mut api, &cluster, [&before, &refused, &charged]);
     a_canary_and_a_withdrawal_are_listed(&api);
     api.get(&format!("/v1/payments/{charged}/policies")).is(200, &json!({"payer": applied}));
@@ -182,6 +183,19 @@ fn an_approval_is_signed_like_a_joint_signature(api: &Api) {
     api.post("/v1/dry-runs", "large", &approved).is(200, &json!({"refusal": null}));
     for replayed in [false, true] {
         api.pay("large", &approved).is(201, &json!({"replayed": replayed}));
+    }
+}
+
+/// The two payees are on different chains.
+fn both_sides_of_a_transfer_are_traced(api: &Api, applied: &Value) {
+    for name in ["t1", "t2"] {
+        api.post("/v1/customers", "", &json!({"name": name, "currency": "GBP"}))
+            .is(201, &json!({}));
+        let transfer = with(payment(1), &json!({"kind": "transfer", "payee": name}));
+        let path =
+            format!("/v1/payments/{}", api.pay(name, &transfer).is(201, &json!({})).field("id"));
+        assert_eq!(api.get(&path).json["fees"][0]["amount"], "10");
+        api.get(&format!("{path}/policies")).is(200, &json!({"payer": applied, "payee": applied}));
     }
 }
 
