@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount"])
+AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"])
 
 AccountTexts = TypedDict("AccountTexts", {
     "description": NotRequired['str | None'],
@@ -14,42 +14,6 @@ AccountTexts = TypedDict("AccountTexts", {
 })
 
 AccountType: TypeAlias = 'Literal["customer", "merchant", "issuer"]'
-
-Alert = TypedDict("Alert", {
-    "account": 'str',
-    "blocked": 'bool',
-    "currency": 'str',
-    "cursor": 'str',
-    "decision": NotRequired['Decision'],
-    "id": 'str',
-    "limit_amount": NotRequired['int | None'],
-    "pattern": 'str',
-    "payment_count": 'int',
-    "payments": 'list[AlertPayment]',
-    "state": 'str',
-    "time": 'str',
-})
-
-AlertEvent = TypedDict("AlertEvent", {
-    "cursor": 'str',
-    "data": 'Alert',
-    "id": 'str',
-    "timestamp": 'str',
-    "type": 'str',
-})
-
-AlertList = TypedDict("AlertList", {
-    "data": 'list[Alert]',
-    "next": NotRequired['str | None'],
-})
-
-AlertPayment = TypedDict("AlertPayment", {
-    "amount": 'int',
-    "id": 'str',
-    "payee": 'str',
-    "payer": 'str',
-    "time": 'str',
-})
 
 AmountLimit = TypedDict("AmountLimit", {
     "amount": 'int',
@@ -75,6 +39,12 @@ ApiKey = TypedDict("ApiKey", {
 ApiKeyList = TypedDict("ApiKeyList", {
     "data": 'list[ApiKey]',
     "next": NotRequired['str | None'],
+})
+
+AppliedPolicy = TypedDict("AppliedPolicy", {
+    "owner": 'PolicyOwner',
+    "policy": 'str',
+    "version": 'int',
 })
 
 Asset = TypedDict("Asset", {
@@ -160,6 +130,17 @@ Customer = TypedDict("Customer", {
     "status": 'str',
 })
 
+CustomerCompliance = TypedDict("CustomerCompliance", {
+    "blocked_amount": 'int',
+    "evidence": NotRequired['str | None'],
+    "id": 'str',
+    "is_blocked": 'bool',
+    "level": 'int',
+    "policies": 'list[AppliedPolicy]',
+    "tags": 'list[str]',
+    "totals": NotRequired['CustomerTotals'],
+})
+
 CustomerList = TypedDict("CustomerList", {
     "data": 'list[ListedCustomer]',
     "next": NotRequired['str | None'],
@@ -172,16 +153,17 @@ CustomerSigners = TypedDict("CustomerSigners", {
     "version": NotRequired['int | None'],
 })
 
+CustomerTotals = TypedDict("CustomerTotals", {
+    "paid_this_month": 'int',
+    "paid_today": 'int',
+    "received_this_month": 'int',
+    "received_today": 'int',
+})
+
 CustomerUpdate = TypedDict("CustomerUpdate", {
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
-})
-
-Decision = TypedDict("Decision", {
-    "by": 'str',
-    "reason": 'str',
-    "time": 'str',
 })
 
 Delivery = TypedDict("Delivery", {
@@ -215,6 +197,10 @@ DocumentRecord = TypedDict("DocumentRecord", {
 })
 
 DryRun = TypedDict("DryRun", {
+    "approval_expires_ms": NotRequired['int | None'],
+    "approval_hash": NotRequired['str | None'],
+    "approvals": NotRequired['list[NeededApproval] | None'],
+    "fees": NotRequired['list[DueFee] | None'],
     "id": 'str',
     "is_covered": NotRequired['bool | None'],
     "joint_expires_ms": NotRequired['int | None'],
@@ -224,7 +210,13 @@ DryRun = TypedDict("DryRun", {
     "payer": 'str',
     "payer_type": 'AccountType',
     "refusal": NotRequired['str | None'],
+    "rule": NotRequired['PolicyRule'],
     "signing_hash": 'str',
+})
+
+DueFee = TypedDict("DueFee", {
+    "amount": 'int',
+    "payee": 'str',
 })
 
 Event = TypedDict("Event", {
@@ -243,6 +235,12 @@ EventList = TypedDict("EventList", {
     "has_more": 'bool',
     "index": NotRequired['IndexCoverage'],
     "next": 'str',
+})
+
+Fee = TypedDict("Fee", {
+    "amount": 'int',
+    "id": 'str',
+    "payee": 'str',
 })
 
 Headroom = TypedDict("Headroom", {
@@ -266,6 +264,8 @@ Hold = TypedDict("Hold", {
     "captured": NotRequired['int | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "id": 'str',
     "is_open": 'bool',
     "metadata": NotRequired['dict[str, str] | None'],
@@ -328,6 +328,11 @@ LegRefund = TypedDict("LegRefund", {
 
 LegStatus: TypeAlias = 'Literal["refunded", "already_refunded", "pending", "refused", "not_accepted", "unknown"]'
 
+LiftedOrder = TypedDict("LiftedOrder", {
+    "id": 'str',
+    "regulator": 'str',
+})
+
 ListedCustomer = TypedDict("ListedCustomer", {
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -340,15 +345,6 @@ ListedCustomer = TypedDict("ListedCustomer", {
     "id": 'str',
     "name": NotRequired['str | None'],
     "status": 'str',
-})
-
-ListedParty = TypedDict("ListedParty", {
-    "entry": 'int',
-    "kind": 'str',
-    "main_name": 'str',
-    "name": 'str',
-    "programs": 'str',
-    "remarks": 'str',
 })
 
 Merchant = TypedDict("Merchant", {
@@ -391,9 +387,15 @@ MerchantUpdate = TypedDict("MerchantUpdate", {
     "sees_customers": NotRequired['bool | None'],
 })
 
-NewAlertDecision = TypedDict("NewAlertDecision", {
-    "block": NotRequired['bool'],
-    "reason": 'str',
+Mistake = TypedDict("Mistake", {
+    "line": 'int',
+    "text": 'str',
+})
+
+NeededApproval = TypedDict("NeededApproval", {
+    "keys": 'list[str]',
+    "rule": NotRequired['PolicyRule'],
+    "threshold": 'int',
 })
 
 NewCapture = TypedDict("NewCapture", {
@@ -427,16 +429,13 @@ NewDocument = TypedDict("NewDocument", {
     "subject": 'str',
 })
 
-NewHitDecision = TypedDict("NewHitDecision", {
-    "reason": 'str',
-    "state": 'str',
-})
-
 NewHold = TypedDict("NewHold", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "metadata": NotRequired['dict[str, str] | None'],
@@ -455,6 +454,11 @@ NewLeg = TypedDict("NewLeg", {
     "payee_type": NotRequired['AccountType | None'],
 })
 
+NewLevel = TypedDict("NewLevel", {
+    "evidence": NotRequired['str | None'],
+    "level": 'int',
+})
+
 NewMerchant = TypedDict("NewMerchant", {
     "currency": 'str',
     "description": NotRequired['str | None'],
@@ -469,11 +473,27 @@ NewMerchantKey = TypedDict("NewMerchantKey", {
     "refunds": NotRequired['bool'],
 })
 
+NewOrder = TypedDict("NewOrder", {
+    "amount": NotRequired['int | None'],
+    "customer": NotRequired['str | None'],
+    "document": 'str',
+    "expires_ms": NotRequired['int | None'],
+    "id": 'str',
+    "lifts": NotRequired['LiftedOrder | None'],
+    "measure": 'OrderMeasure',
+    "merchant": NotRequired['str | None'],
+    "regulator": 'str',
+    "signatures": NotRequired['list[SignerSignature]'],
+    "to": NotRequired['str | None'],
+})
+
 NewPayment = TypedDict("NewPayment", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "idempotency_key": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
@@ -488,6 +508,18 @@ NewPayment = TypedDict("NewPayment", {
 })
 
 NewPayments: TypeAlias = 'NewPayment | list[NewPayment]'
+
+NewPolicyRelease = TypedDict("NewPolicyRelease", {
+    "canary": NotRequired['PolicyCanary | None'],
+    "currency": NotRequired['str | None'],
+    "slots": NotRequired['PolicySlots | None'],
+    "version": NotRequired['int | None'],
+})
+
+NewPolicyVersion = TypedDict("NewPolicyVersion", {
+    "name": 'str',
+    "text": 'str',
+})
 
 NewRefund = TypedDict("NewRefund", {
     "amount": NotRequired['int'],
@@ -525,9 +557,11 @@ NewSignersOrder = TypedDict("NewSignersOrder", {
 })
 
 NewSplit = TypedDict("NewSplit", {
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "legs": 'list[NewLeg]',
@@ -544,7 +578,6 @@ NewVoid = TypedDict("NewVoid", {
 
 NewWebhook = TypedDict("NewWebhook", {
     "after": NotRequired['str | None'],
-    "alerts": NotRequired['bool'],
     "batch_size": NotRequired['int | None'],
     "chain": NotRequired['int | None'],
     "clearing": NotRequired['bool'],
@@ -557,9 +590,11 @@ NewWebhook = TypedDict("NewWebhook", {
 
 NewWithdrawal = TypedDict("NewWithdrawal", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "customer": NotRequired['str | None'],
     "description": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "merchant": NotRequired['str | None'],
@@ -587,6 +622,25 @@ Opened = TypedDict("Opened", {
     "status": 'str',
 })
 
+OrderDryRun = TypedDict("OrderDryRun", {
+    "account": 'str',
+    "expires_ms": 'int',
+    "keys": 'list[str]',
+    "signing_hash": 'str',
+    "threshold": 'int',
+})
+
+OrderList = TypedDict("OrderList", {
+    "data": 'list[RegulatorOrder]',
+    "next": NotRequired['str | None'],
+})
+
+OrderMeasure: TypeAlias = 'Literal["block", "block_amount", "seize", "lift"]'
+
+OrderProofFile = TypedDict("OrderProofFile", {
+    "outcome": 'dict[str, Any]',
+})
+
 OtherLeg = TypedDict("OtherLeg", {
     "amount": 'int',
     "id": 'str',
@@ -609,6 +663,9 @@ Payment = TypedDict("Payment", {
     "code": 'str',
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "fee_of": NotRequired['str | None'],
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "id": 'str',
     "is_foreign": NotRequired['bool | None'],
     "is_open": NotRequired['bool | None'],
@@ -629,6 +686,8 @@ Payment = TypedDict("Payment", {
     "released": NotRequired['int | None'],
     "remaining": NotRequired['int | None'],
     "replayed": NotRequired['bool | None'],
+    "rule": NotRequired['PolicyRule'],
+    "seized_by": NotRequired['str | None'],
     "state": NotRequired['str | None'],
     "status": 'Status',
     "texts_erased": NotRequired['bool | None'],
@@ -649,9 +708,70 @@ PaymentList = TypedDict("PaymentList", {
     "next": NotRequired['str | None'],
 })
 
+PaymentPolicies = TypedDict("PaymentPolicies", {
+    "payee": NotRequired['list[AppliedPolicy] | None'],
+    "payer": NotRequired['list[AppliedPolicy] | None'],
+})
+
 PaymentSignatures = TypedDict("PaymentSignatures", {
     "expires_ms": 'int',
     "signatures": 'list[SignerSignature]',
+})
+
+Policy = TypedDict("Policy", {
+    "institution": NotRequired['int | None'],
+    "name": 'str',
+    "newest_version": 'int',
+    "owner": 'PolicyOwner',
+    "release": NotRequired['PolicyRelease'],
+    "warning": NotRequired['str | None'],
+})
+
+PolicyCanary = TypedDict("PolicyCanary", {
+    "basis_points": 'int',
+    "version": 'int',
+})
+
+PolicyList = TypedDict("PolicyList", {
+    "data": 'list[Policy]',
+})
+
+PolicyOwner: TypeAlias = 'Literal["institution", "cluster"]'
+
+PolicyRelease = TypedDict("PolicyRelease", {
+    "canary": NotRequired['PolicyCanary'],
+    "currency": NotRequired['str | None'],
+    "institution": NotRequired['int | None'],
+    "slots": NotRequired['PolicySlots'],
+    "time": NotRequired['str | None'],
+    "version": NotRequired['int | None'],
+})
+
+PolicyReleaseList = TypedDict("PolicyReleaseList", {
+    "data": 'list[PolicyRelease]',
+})
+
+PolicyRule = TypedDict("PolicyRule", {
+    "name": 'str',
+    "owner": 'PolicyOwner',
+    "policy": 'str',
+    "version": 'int',
+})
+
+PolicySlots = TypedDict("PolicySlots", {
+    "first": 'int',
+    "last": 'int',
+})
+
+PolicyVersion = TypedDict("PolicyVersion", {
+    "text": 'str',
+    "time": 'str',
+    "version": 'int',
+})
+
+PolicyVersionList = TypedDict("PolicyVersionList", {
+    "data": 'list[PolicyVersion]',
+    "next": NotRequired['str | None'],
 })
 
 Position = TypedDict("Position", {
@@ -680,9 +800,11 @@ Problem = TypedDict("Problem", {
     "field": NotRequired['str | None'],
     "first_id": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "mistakes": NotRequired['list[Mistake] | None'],
     "other_legs": NotRequired['list[OtherLeg] | None'],
     "restore": NotRequired['Restore'],
     "resume": NotRequired['str | None'],
+    "rule": NotRequired['PolicyRule'],
     "type": 'str',
     "url": NotRequired['str | None'],
 })
@@ -733,6 +855,22 @@ RefundList = TypedDict("RefundList", {
     "is_cut": 'bool',
 })
 
+RegulatorOrder = TypedDict("RegulatorOrder", {
+    "account": 'str',
+    "account_type": 'AccountType',
+    "amount": NotRequired['int | None'],
+    "document": 'str',
+    "id": 'str',
+    "is_in_force": NotRequired['bool | None'],
+    "lifts": NotRequired['LiftedOrder'],
+    "measure": 'OrderMeasure',
+    "operation": 'str',
+    "payment": NotRequired['str | None'],
+    "regulator": 'str',
+    "time": NotRequired['str | None'],
+    "to": NotRequired['str | None'],
+})
+
 Restore = TypedDict("Restore", {
     "backup": 'str',
     "cuts": 'list[RestoreCut]',
@@ -767,23 +905,6 @@ SchemeList = TypedDict("SchemeList", {
     "data": 'list[Scheme]',
 })
 
-ScreeningHit = TypedDict("ScreeningHit", {
-    "customer": NotRequired['str | None'],
-    "decision": NotRequired['Decision'],
-    "found": 'str',
-    "id": 'str',
-    "listed": 'ListedParty',
-    "name": NotRequired['str | None'],
-    "score": 'int',
-    "source": 'str',
-    "state": 'str',
-})
-
-ScreeningHitList = TypedDict("ScreeningHitList", {
-    "data": 'list[ScreeningHit]',
-    "next": NotRequired['str | None'],
-})
-
 SignerKeys = TypedDict("SignerKeys", {
     "keys": 'list[str]',
     "reset_delay_ms": NotRequired['int | None'],
@@ -806,6 +927,8 @@ Split = TypedDict("Split", {
     "amount_refunded": NotRequired['int | None'],
     "capture_of": NotRequired['str | None'],
     "currency": 'str',
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "id": 'str',
     "is_complete": 'bool',
     "legs": 'list[Payment]',
@@ -836,9 +959,14 @@ Supply = TypedDict("Supply", {
     "supply_max": 'int',
 })
 
+TagChange = TypedDict("TagChange", {
+    "add": NotRequired['list[str]'],
+    "evidence": NotRequired['str | None'],
+    "remove": NotRequired['list[str]'],
+})
+
 Webhook = TypedDict("Webhook", {
     "account": NotRequired['str | None'],
-    "alerts": NotRequired['bool | None'],
     "batch_size": NotRequired['int | None'],
     "chain": NotRequired['int | None'],
     "clearing": NotRequired['bool | None'],
@@ -924,13 +1052,6 @@ Withdrawal = TypedDict("Withdrawal", {
 WithdrawalList = TypedDict("WithdrawalList", {
     "data": 'list[Withdrawal]',
     "next": NotRequired['str | None'],
-})
-
-ListAlertsQuery = TypedDict("ListAlertsQuery", {
-    "state": NotRequired['str'],
-    "after": NotRequired['str'],
-    "limit": NotRequired['int'],
-    "cursor": NotRequired['str'],
 })
 
 ListApiKeysQuery = TypedDict("ListApiKeysQuery", {
@@ -1027,6 +1148,17 @@ GetStatementQuery = TypedDict("GetStatementQuery", {
     "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
 })
 
+ListOrdersQuery = TypedDict("ListOrdersQuery", {
+    "customer": NotRequired['str'],
+    "merchant": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+})
+
+GetOrderProofQuery = TypedDict("GetOrderProofQuery", {
+    "account": 'str',
+})
+
 ListPaymentsQuery = TypedDict("ListPaymentsQuery", {
     "customer": NotRequired['str'],
     "merchant": NotRequired['str'],
@@ -1051,9 +1183,23 @@ GetPaymentDocumentQuery = TypedDict("GetPaymentDocumentQuery", {
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
+GetPaymentPoliciesQuery = TypedDict("GetPaymentPoliciesQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
 ListRefundsQuery = TypedDict("ListRefundsQuery", {
     "payer": NotRequired['str'],
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
+ListPolicyReleasesQuery = TypedDict("ListPolicyReleasesQuery", {
+    "owner": NotRequired['Literal["institution", "cluster"]'],
+})
+
+ListPolicyVersionsQuery = TypedDict("ListPolicyVersionsQuery", {
+    "owner": NotRequired['Literal["institution", "cluster"]'],
+    "cursor": NotRequired['int'],
 })
 
 ListPositionsQuery = TypedDict("ListPositionsQuery", {
@@ -1063,12 +1209,6 @@ ListPositionsQuery = TypedDict("ListPositionsQuery", {
 ListRecordsQuery = TypedDict("ListRecordsQuery", {
     "limit": NotRequired['int'],
     "cursor": NotRequired['int'],
-})
-
-ListScreeningHitsQuery = TypedDict("ListScreeningHitsQuery", {
-    "state": NotRequired['str'],
-    "limit": NotRequired['int'],
-    "cursor": NotRequired['str'],
 })
 
 GetSplitQuery = TypedDict("GetSplitQuery", {
@@ -1115,4 +1255,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "POST /v1/customers/{customer}/freeze", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
