@@ -1,7 +1,10 @@
 //! What all policies of an account say about one payment.
 //!
 //! Every rule that applies counts, and any refusal wins. So a further policy can only tighten. Fees are the
-//! exception: of the cluster's rules and of the institution's, only the first that applies takes one.
+//! exception: of the cluster's rules and of the institution's, only the first that applies takes one. If the
+//! legs of a split have different first rules, the one with the highest fee on its sum counts.
+
+use std::slice::from_ref;
 
 use serde::{Deserialize, Serialize};
 use tributary_types::{AccountId, Amount, InstitutionId, RuleId};
@@ -38,11 +41,25 @@ impl Ruling {
         facts: &Facts<'_>,
         can_receive: &dyn Fn(AccountId) -> bool,
     ) -> Self {
-        let mut ruling = Self::of_rules(policies, facts, can_receive);
+        let (mut ruling, mut fees) = Self::of_rules(policies, facts);
+        if fees == [None; FEES_MAX] {
+            return ruling;
+        }
+        // Otherwise a small leg could choose the rate for the whole split.
+        for leg in facts.legs.iter().filter(|_| facts.legs.len() > 1) {
+            let (_, of_leg) = Self::of_rules(policies, &Facts { legs: from_ref(leg), ..*facts });
+            for (fee, other) in fees.iter_mut().zip(of_leg) {
+                if other.map(|it| it.amount) > fee.map(|it| it.amount) {
+                    *fee = other;
+                }
+            }
+        }
+        let is_due = |fee: &Fee| !fee.amount.is_zero() && can_receive(fee.merchant);
+        ruling.fees = fees.into_iter().flatten().filter(is_due).collect();
         if !ruling.fees.is_empty() && ruling.refusal.is_none() {
             // The lowest balance must remain after the fees too.
             let balance = facts.balance.checked_sub(ruling.fee_sum()).unwrap_or_default();
-            let after = Self::of_rules(policies, &Facts { balance, ..*facts }, &|_| false);
+            let (after, _) = Self::of_rules(policies, &Facts { balance, ..*facts });
             ruling.refusal = after.refusal;
             let further = after.approvals.into_iter();
             let further: Vec<_> = further.filter(|it| !ruling.approvals.contains(it)).collect();
@@ -56,15 +73,12 @@ impl Ruling {
         Amount::new(self.fees.iter().fold(0, |sum: u128, it| sum.saturating_add(it.amount.get())))
     }
 
+    /// Without fees. They are returned beside it: the cluster's, and the institution's.
     #[inline]
-    fn of_rules(
-        policies: &[ReleasedPolicy],
-        facts: &Facts<'_>,
-        can_receive: &dyn Fn(AccountId) -> bool,
-    ) -> Self {
+    fn of_rules(policies: &[ReleasedPolicy], facts: &Facts<'_>) -> (Self, [Option<Fee>; FEES_MAX]) {
         let first = &facts.legs[0];
         let account = if facts.tested == Tested::Payee { first.credit } else { first.debit };
-        let (mut ruling, mut has_charged) = (Self::default(), [false; FEES_MAX]);
+        let (mut ruling, mut fees) = (Self::default(), [None; FEES_MAX]);
         for released in binding(policies, account.institution()) {
             let Some(table) = released.table_for(account, first.asset) else { continue };
             for (place, rule) in table.rules.iter().enumerate() {
@@ -77,20 +91,20 @@ impl Ruling {
                 }
                 let place = u8::try_from(place).unwrap_or(u8::MAX);
                 let id = RuleId { policy: released.number, version: table.version, rule: place };
-                let has_charged = &mut has_charged[usize::from(table.policy.owner.is_some())];
                 match &rule.then {
-                    Consequence::Refuse => return Self { refusal: Some(id), ..ruling },
+                    Consequence::Refuse => {
+                        return (Self { refusal: Some(id), ..ruling }, [None; FEES_MAX]);
+                    }
                     Consequence::Approval(signers) => ruling.approvals.push((id, signers.clone())),
-                    Consequence::Fee(_) if std::mem::replace(has_charged, true) => {}
                     Consequence::Fee(rate) => {
                         let (merchant, amount) = (rate.merchant, rate.of(facts.amount));
-                        let is_due = !amount.is_zero() && can_receive(merchant);
-                        ruling.fees.extend(is_due.then_some(Fee { rule: id, merchant, amount }));
+                        let first = &mut fees[usize::from(table.policy.owner.is_some())];
+                        first.get_or_insert(Fee { rule: id, merchant, amount });
                     }
                 }
             }
         }
-        ruling
+        (ruling, fees)
     }
 }
 

@@ -12,9 +12,11 @@ use std::slice::from_ref;
 use tributary_chain::policy::rule::{Facts, Tested};
 use tributary_chain::policy::ruling::Ruling;
 use tributary_chain::signers::{JointSignature, KeySignature, SIGNERS_MAX, Signers};
-use tributary_chain::terms::approval_message;
+use tributary_chain::terms::{Purpose, Terms, approval_message};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, Amount, OutcomeCode, PublicKey, RuleId, TimeMs};
+use tributary_types::{
+    AccountClass, AccountId, Amount, OutcomeCode, PaymentKind, PublicKey, RuleId, TimeMs,
+};
 
 use super::fees::DueFees;
 use super::profiles::Periods;
@@ -67,7 +69,24 @@ impl UserChain {
         self.check_both_sides(core, block, context, tests)
     }
 
-    /// For a transfer that arrives, and a refund that has waited.
+    /// For a refund or payout that has waited.
+    #[inline]
+    pub(crate) fn check_waiting(
+        &self,
+        core: &Core,
+        time: TimeMs,
+        payment: &Payment,
+        payee: u32,
+    ) -> Checked {
+        if core.compliance.policies().is_empty() {
+            return Ok(None);
+        }
+        let pending = core.terms.pending.get(payment.id.get());
+        let payout = unproved_as_payout(payment, pending.is_some_and(|it| it.refund_of.is_some()));
+        self.check_payee(core, time, payout.as_ref().unwrap_or(payment), payee)
+    }
+
+    /// For a transfer that arrives.
     #[inline]
     pub(crate) fn check_payee(
         &self,
@@ -115,7 +134,10 @@ impl UserChain {
         context: &PaymentContext<'_>,
         Tests { legs, payer, payee }: Tests<'_>,
     ) -> Checked {
-        let payment = context.payment;
+        let is_proved = |(terms, _): &(&Terms, _)| matches!(terms.purpose, Purpose::Refund(_));
+        let payout = unproved_as_payout(context.payment, context.terms.is_some_and(is_proved));
+        let payment = payout.as_ref().unwrap_or(context.payment);
+        let legs = payout.as_ref().map_or(legs, from_ref);
         let payer = payer.filter(|_| payment.debit.is_user());
         let (ruling, periods) = match payer {
             Some(payer) => self.rule_on(core, block.time, Tested::Payer, legs, payer),
@@ -243,6 +265,13 @@ impl Core {
         let holds = |it: &&KeySignature| it.key.verifies(&message, &it.signature);
         approval.signatures.iter().filter(holds).map(|it| it.key).collect()
     }
+}
+
+/// A merchant declares the kind itself. So only a refund that has proved its payment is tested as a refund.
+#[inline]
+fn unproved_as_payout(payment: &Payment, is_proved: bool) -> Option<Payment> {
+    (payment.kind == PaymentKind::Refund && !is_proved)
+        .then_some(Payment { kind: PaymentKind::Payout, ..*payment })
 }
 
 #[inline]

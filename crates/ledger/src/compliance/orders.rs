@@ -175,8 +175,8 @@ impl Core {
         regulators.find(|it| it.name == name && it.supervises(account))
     }
 
-    /// Returns the payment of a seizure. It takes nothing that is held, or that another regulator has blocked
-    /// by amount. The sponsor cannot hinder it by a freeze.
+    /// Returns the payment of a seizure. It takes nothing that is held, or that another regulator has blocked.
+    /// The sponsor cannot hinder it by a freeze.
     fn check_seizure(
         &self,
         order: &Order,
@@ -194,11 +194,11 @@ impl Core {
         ensure(payee.status != AccountStatus::Closed, OutcomeCode::CreditAccountClosed)?;
         let all = self.compliance.orders.range(of_account(debit));
         let others = all.filter(|it| it.order.name.regulator != order.name.regulator);
-        let available =
-            unheld.checked_sub(super::Restriction::of(others).amount).unwrap_or_default();
-        if available < amount {
-            return Err(Refusal::insufficient(available));
-        }
+        // Any institution can submit the order, so the refusal does not tell the balance.
+        ensure(
+            amount <= super::Restriction::of(others).unblocked(unheld),
+            OutcomeCode::InsufficientFunds,
+        )?;
         let id = seizure_id(operation);
         ensure(self.window.content_of(id).is_none(), OutcomeCode::IdReused)?;
         let (kind, reference) = (PaymentKind::between(debit, to), Reference([0; 16]));

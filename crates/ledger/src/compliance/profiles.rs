@@ -2,7 +2,7 @@
 //!
 //! An account's debits and credits only grow. So a row has their values at the period's first tested payment, and
 //! the later payments of the day write nothing here. A hold counts although it debits nothing. A capture, a fee
-//! and a seizure debit, and do not count. Each of those shifts the stored values instead.
+//! and a seizure debit, and do not count. Nor does money that comes back. Each of those shifts the stored values instead.
 
 use tributary_chain::AccountStatus;
 use tributary_chain::policy::profile::{Profile, ProfileChange, TAGS_MAX, day_of, month_of};
@@ -85,13 +85,22 @@ impl Compliance {
     /// A debit of this amount does not count towards the limits.
     #[inline]
     pub(crate) fn leave_out_of_totals(&mut self, payer: AccountId, amount: Amount) {
-        if self.profiles.get(payer.get()).is_some_and(|row| row.periods.is_some())
+        self.shift(payer, |period| period.debits = period.debits.wrapping_add(amount.get()));
+    }
+
+    /// The money of a refused transfer does not count as received.
+    pub(crate) fn leave_out_returned(&mut self, payer: AccountId, amount: Amount) {
+        self.shift(payer, |period| period.credits = period.credits.wrapping_add(amount.get()));
+    }
+
+    #[inline]
+    fn shift(&mut self, account: AccountId, change: impl Fn(&mut Period)) {
+        if self.profiles.get(account.get()).is_some_and(|row| row.periods.is_some())
             && let Some(ProfileRow { periods: Some(periods), .. }) =
-                self.profiles.get_mut(payer.get())
+                self.profiles.get_mut(account.get())
         {
-            for period in [&mut periods.day, &mut periods.month] {
-                period.debits = period.debits.wrapping_add(amount.get());
-            }
+            change(&mut periods.day);
+            change(&mut periods.month);
         }
     }
 

@@ -164,6 +164,9 @@ impl Ledger {
     }
 
     fn compliance_view(&self, viewer: Viewer) -> ComplianceView {
+        if viewer == Viewer::Public {
+            return ComplianceView::default();
+        }
         let (state, in_force) = (&self.core.compliance, self.core.compliance.in_force.get());
         let published = state.versions.keys(..).filter(|(policy, _)| covers(viewer, policy.owner));
         let newest = |(policy, count): (&PolicyId, usize)| Some((*policy, count.try_into().ok()?));

@@ -39,6 +39,12 @@ pub(crate) struct Restrictions {
 }
 
 impl Restriction {
+    /// What the account can pay of this money.
+    #[must_use]
+    pub fn unblocked(self, money: Amount) -> Amount {
+        money.checked_sub(self.amount).filter(|_| !self.is_blocked).unwrap_or_default()
+    }
+
     pub(super) fn of<'a>(orders: impl Iterator<Item = &'a ExecutedOrder>) -> Self {
         orders.filter(|it| it.is_in_force()).fold(Self::default(), |sum, it| {
             match it.order.measure {
@@ -64,13 +70,8 @@ impl Restrictions {
         if has_slot { self.by_account.get(&account).copied() } else { None }
     }
 
-    /// What the account can pay of this money.
     pub(crate) fn unblocked(&self, account: AccountId, money: Amount) -> Amount {
-        match self.of(account) {
-            None => money,
-            Some(Restriction { is_blocked: true, .. }) => Amount::ZERO,
-            Some(Restriction { amount, .. }) => money.checked_sub(amount).unwrap_or_default(),
-        }
+        self.of(account).map_or(money, |restriction| restriction.unblocked(money))
     }
 
     /// A blocked account counts as frozen, so the other party does not learn of the order.

@@ -171,12 +171,12 @@ impl Core {
             visit(section::RELEASES, releases, Stays);
             visit(
                 section::PROFILES,
-                &mut Entries::once_used(profiles),
+                &mut Entries::once_used::<{ section::PROFILES }>(profiles),
                 OnMove::rows::<ProfileRow>(),
             );
             visit(
                 section::ORDERS,
-                &mut Entries::once_used(orders),
+                &mut Entries::once_used::<{ section::ORDERS }>(orders),
                 OnMove::rows::<ExecutedOrder>(),
             );
         }

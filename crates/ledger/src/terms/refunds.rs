@@ -137,9 +137,10 @@ impl UserChain {
     }
 }
 
-/// The proved payment, if it moved money the opposite way of `refund`.
+/// The proved payment, if it moved money the opposite way of `refund`, and is no seizure.
 fn refundable(proved: &ProvedPayment, refund: &Payment) -> Option<Payment> {
-    let original = proved.record.parse().ok()?;
+    let is_seized = matches!(proved.receipt.link(), Some(Link::SeizedBy(_)));
+    let original = proved.record.parse().ok().filter(|_| !is_seized)?;
     let is_paid = proved.receipt.code.is_committed() && original.kind == PaymentKind::Payment;
     let is_opposite = (original.debit, original.credit, original.asset)
         == (refund.credit, refund.debit, refund.asset);

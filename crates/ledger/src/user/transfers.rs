@@ -340,5 +340,6 @@ pub(super) fn return_money(
     let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;
     let credits = core.accounts.row(payer).credits.checked_add(payment.amount).ok_or(overflow)?;
     core.accounts.row_mut(control).set_totals(totals);
+    core.compliance.leave_out_returned(payment.debit, payment.amount);
     Ok(core.accounts.row_mut(payer).credit(credits, position))
 }

@@ -170,7 +170,7 @@ impl UserChain {
         let checked = core.find_parties(payment, hints, &self.proxies, &core.accounts).and_then(
             |(_, credit)| {
                 let credits = core.accounts.row(credit).credits_after(payment.amount)?;
-                Ok((credit, credits, self.check_payee(core, block.time, payment, credit)?))
+                Ok((credit, credits, self.check_waiting(core, block.time, payment, credit)?))
             },
         );
         let (credit, credits, writes) = match checked {

@@ -71,11 +71,11 @@ impl<'a, E: Entry> Entries<'a, E> {
         Self(table, |root, tree| tree.encode(&mut root.terms))
     }
 
-    /// The same, but without a hash until it has had a row.
-    pub(super) fn once_used(table: &'a mut ExpiringTable<E>) -> Self {
+    /// The same, but without a hash until it has had a row. So the hash names its section.
+    pub(super) fn once_used<const SECTION: u8>(table: &'a mut ExpiringTable<E>) -> Self {
         Self(table, |root, tree| {
             if tree.count > 0 {
-                tree.encode(&mut root.terms);
+                (SECTION, tree).encode(&mut root.terms);
             }
         })
     }
