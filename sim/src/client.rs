@@ -10,11 +10,10 @@ use tributary_wire::receipts::NotFinal;
 use tributary_wire::router::RouterError;
 
 use crate::check::names::reserved_id;
-use crate::clock::true_time;
 use crate::context::Context;
 use crate::event::{Event, OrderResult};
 use crate::model::ids::is_kept;
-use crate::orders::{Order, OrderNumber, refuses_terms};
+use crate::orders::{Order, OrderNumber, may_pass_later, refuses_terms};
 use crate::prng::{Chance, Prng};
 use crate::trace::Place;
 use crate::workload::Workload;
@@ -34,8 +33,8 @@ const PENDING_US: u64 = 700_000;
 const RETRIES_ELSEWHERE_MAX: u32 = 60;
 /// The same after the faults, when no participant lies any more.
 const RETRIES_ELSEWHERE_HEALING_MAX: u32 = 15;
-/// From this attempt on, the front-end gives up an order that lacks headroom.
-const HEADROOM_ATTEMPTS_MAX: u32 = 4;
+/// From this attempt on, the front-end gives up an order that lacks headroom, an approval or consent to a fee.
+const HOPEFUL_ATTEMPTS_MAX: u32 = 4;
 /// An answer is lost on its way to the front-end.
 const FORGETS: Chance = Chance::percent(3);
 /// A finished order is submitted again later.
@@ -104,6 +103,7 @@ impl Client {
             orders.extend(self.workload.new_orders(context));
         }
         let mut once = self.workload.clearing_orders(&mut orders, context);
+        once.extend(self.workload.policy_orders(&mut orders, context));
         once.extend(self.workload.charter_orders(&mut orders, context));
         for once in once.chunks(SUBMISSION_ORDERS_MAX) {
             self.submit(once.to_vec(), context);
@@ -129,7 +129,7 @@ impl Client {
             }
             let Some(progress) = self.open.get(order).copied() else { continue };
             let Some(Call { mut undecided, .. }) = self.calls.remove(order) else { continue };
-            match undecided.handle_answers(&[0], [result.clone()], true_time(context.now_us)) {
+            match undecided.handle_answers(&[0], [result.clone()], context.true_time()) {
                 Some(wait_ms) => {
                     let backoff_us = self.prng.between(50_000, 500_000);
                     let next_us = context.now_us + wait_ms * 1_000 + backoff_us;
@@ -183,7 +183,7 @@ impl Client {
         let is_about_terms = content.terms.is_some() && code.is_some_and(refuses_terms);
         let may_retry = progress.retries_elsewhere < RETRIES_ELSEWHERE_MAX
             && progress.retries_elsewhere_healing < RETRIES_ELSEWHERE_HEALING_MAX
-            && (code != Some(OutcomeCode::NoHeadroom) || progress.attempts < HEADROOM_ATTEMPTS_MAX);
+            && (!code.is_some_and(may_pass_later) || progress.attempts < HOPEFUL_ATTEMPTS_MAX);
         if code.is_none_or(may_depend_on_router) && may_retry && !is_early && !is_about_terms {
             progress.retries_elsewhere += 1;
             progress.retries_elsewhere_healing += u32::from(context.healing);

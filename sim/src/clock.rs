@@ -6,12 +6,14 @@ use tributary_types::TimeMs;
 use crate::prng::Prng;
 use crate::profile::ClockFaults;
 
-/// The true time at which a run begins.
+/// The true time at which most runs begin.
 pub const START: TimeMs = TimeMs::new(1_800_000_000_000);
 
 /// A restart of the process does not change it.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
+    /// The true time at which the run begins.
+    start: TimeMs,
     /// Parts per million that the clock runs too fast; negative if too slow.
     drift_ppm: i64,
     /// How far the wall clock is ahead of the true time.
@@ -21,8 +23,9 @@ pub struct Clock {
 impl Clock {
     /// A clock with a random error within these limits.
     #[must_use]
-    pub fn new(faults: &ClockFaults, prng: &mut Prng) -> Self {
+    pub fn new(start: TimeMs, faults: &ClockFaults, prng: &mut Prng) -> Self {
         Self {
+            start,
             drift_ppm: signed(prng, faults.drift_ppm_max),
             offset_ms: signed(prng, faults.offset_ms_max),
         }
@@ -31,7 +34,7 @@ impl Clock {
     /// The time on both clocks at `now_us`, in a process that started at `began_us`.
     #[must_use]
     pub fn now(&self, now_us: u64, began_us: u64) -> Now {
-        let right = START.plus_ms(self.elapsed_ms(now_us)).get();
+        let right = self.start.plus_ms(self.elapsed_ms(now_us)).get();
         Now {
             wall: TimeMs::new(right.saturating_add_signed(self.offset_ms)),
             monotonic_ms: self.elapsed_ms(now_us - began_us),
@@ -68,10 +71,4 @@ fn signed(prng: &mut Prng, most: u64) -> i64 {
     let most = i64::try_from(most).unwrap_or(i64::MAX / 2);
     let drawn = prng.below(most.unsigned_abs() * 2 + 1);
     i64::try_from(drawn).unwrap_or(i64::MAX) - most
-}
-
-/// The true time.
-#[must_use]
-pub fn true_time(now_us: u64) -> TimeMs {
-    START.plus_ms(now_us / 1_000)
 }

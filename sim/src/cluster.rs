@@ -10,7 +10,6 @@ use tributary_ledger::limits::CHAINS_MAX;
 use tributary_replica::ReplicaConfig;
 use tributary_types::{AssetId, ChainId, Hash, InstitutionId, PublicKey, SigningKey};
 
-use crate::clock::START;
 use crate::prng::{Chance, Prng};
 use crate::scenario::{Engine, Scenario};
 
@@ -106,7 +105,7 @@ fn genesis(scenario: &Scenario, users: &[ChainId], hf: ChainId) -> Genesis {
     let institutions = vec![institution(BANK, "bank"), shops];
     let mut genesis = Genesis {
         cluster: format!("simulation {}", scenario.seed),
-        created: START,
+        created: scenario.start,
         assets: vec![tributary_testing::asset(POUND, "GBP"), tributary_testing::asset(EURO, "EUR")],
         parameters: scenario.parameters,
         ..tributary_testing::genesis(users, hf, |chain| first_keys(scenario, chain), institutions)

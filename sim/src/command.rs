@@ -73,6 +73,9 @@ struct Args {
     /// Limit what institutions owe each other by cover, and settle it in windows. It implies upgrades.
     #[arg(long)]
     clearing: bool,
+    /// Release policies with limits and fees, and let regulators block and seize. It implies upgrades.
+    #[arg(long)]
+    policies: bool,
     /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
     #[arg(long, conflicts_with_all = ["growth", "sealing", "charter"])]
     restores: bool,
@@ -122,6 +125,7 @@ pub fn main() -> ExitCode {
         sealing: args.sealing,
         charter: args.charter,
         clearing: args.clearing,
+        policies: args.policies,
         restores: args.restores,
         wide: args.wide,
         long: args.long,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::ValidatorSet;
 use tributary_ledger::Validators;
-use tributary_types::ChainId;
+use tributary_types::{ChainId, TimeMs};
 
 use crate::archive::Archive;
 use crate::byzantine::Plan;
@@ -89,6 +89,11 @@ impl Context {
             scenario,
             cluster,
         })
+    }
+
+    #[must_use]
+    pub fn true_time(&self) -> TimeMs {
+        self.scenario.start.plus_ms(self.now_us / 1_000)
     }
 
     /// Schedules an event after a delay.

@@ -9,7 +9,6 @@ use tributary_wire::node::{NodeError, Submitted};
 
 use crate::byzantine;
 use crate::check::{SentReceipts, Witness};
-use crate::clock::true_time;
 use crate::context::Context;
 use crate::event::{Answer, Event};
 use crate::hosted::{Caller, HostedReplica, Purpose, with_successions};
@@ -92,7 +91,7 @@ impl Node {
                     [block.header.height.get(), first_bytes(&block.header)],
                 );
                 let ledger = hosted.replica.ledger();
-                let now = true_time(context.now_us);
+                let now = context.true_time();
                 let witness = Witness { node, now, ledger, disks: &context.disks };
                 context.checks.executed(&block, &witness, &context.cluster);
                 if context.scenario.upgrades {

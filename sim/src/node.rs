@@ -63,7 +63,7 @@ impl Node {
     pub fn new(number: u16, context: &Context) -> Self {
         let mut prng = Prng::new(context.scenario.seed).fork_nth("clock", u64::from(number));
         let faults = &context.scenario.profile.clock;
-        let mut clock = Clock::new(faults, &mut prng);
+        let mut clock = Clock::new(context.scenario.start, faults, &mut prng);
         if let Some(chain) = context.cluster.added_chain_of(number) {
             let mut lag = Prng::new(context.scenario.seed).fork_nth("lag", chain.get().into());
             clock.set_back(lag.between(0, faults.lag_ms_max));

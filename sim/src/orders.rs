@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tributary_chain::resolution::AdminAction;
 use tributary_chain::terms::Terms;
 use tributary_chain::{Action, Operation};
 use tributary_types::payment::Payment;
@@ -69,6 +70,12 @@ impl Order {
         }
     }
 
+    /// Whether it needs the operator, or a resolution.
+    #[must_use]
+    pub fn is_administrative(&self) -> bool {
+        matches!(&self.item, Item::Do(it) if AdminAction::of(&it.action).is_some())
+    }
+
     #[must_use]
     pub const fn owner_signature(&self) -> Option<Signature> {
         let Item::Pay(_, signature) = self.item else { return None };
@@ -122,4 +129,11 @@ impl Orders {
 pub const fn refuses_terms(code: OutcomeCode) -> bool {
     use OutcomeCode::{KeyReused, LimitReached, PeriodTooLong, ProofInvalid, TooManyKeys};
     matches!(code, KeyReused | LimitReached | PeriodTooLong | ProofInvalid | TooManyKeys)
+}
+
+/// Whether the same payment may be accepted later, once the headroom or a policy has changed.
+#[must_use]
+pub const fn may_pass_later(code: OutcomeCode) -> bool {
+    use OutcomeCode::{ApprovalMissing, FeeAboveMaximum, NoHeadroom};
+    matches!(code, ApprovalMissing | FeeAboveMaximum | NoHeadroom)
 }

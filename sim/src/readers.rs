@@ -3,13 +3,15 @@
 //!
 //! A question takes no time. It goes to any running replica, also one that is behind.
 
+use std::ops::Range;
+
 use tributary_chain::Batch;
 use tributary_chain::batch::SealedBatch;
 use tributary_decisions::rights::Reader;
 use tributary_ledger::sealed::Search;
 use tributary_ledger::{KeyScope, Ledger};
 use tributary_routing::route_account;
-use tributary_types::{AccountId, InstitutionId};
+use tributary_types::{AccountId, Detail, InstitutionId};
 use tributary_wire::Canonical;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::RouterRequest;
@@ -26,6 +28,11 @@ use crate::workload::every_merchant;
 /// A merchant's certificate is for an account of the payment that the question is about.
 const IS_PARTY: Chance = Chance::percent(50);
 const WRITES: Chance = Chance::percent(10);
+/// In a run with policies, an institution asks for the newest refusal by a rule between two of them.
+const ABOUT_RULE: Chance = Chance::percent(60);
+/// Numbers of the kinds in [`Readers::some_question`].
+const ANY_QUESTION: Range<u64> = 0..12;
+const ABOUT_OUTCOME: Range<u64> = 7..11;
 /// Questions are about the newest payments, whose holds and refunds are still kept.
 const RECENT_MAX: usize = 16;
 
@@ -51,8 +58,19 @@ impl Readers {
     pub fn act(&mut self, nodes: &[Node], context: &mut Context) -> Option<()> {
         let Archive { paid, holds, unpaid, others, .. } = &context.archive;
         let list = *self.prng.pick(&[paid, holds, unpaid, others])?;
-        let about = self.prng.pick(&list[list.len().saturating_sub(RECENT_MAX)..])?.clone();
-        let holder = self.some_holder(&about)?;
+        let mut about = self.prng.pick(&list[list.len().saturating_sub(RECENT_MAX)..])?.clone();
+        let mut holder = self.some_holder(&about)?;
+        let mut kinds = ANY_QUESTION;
+        if context.scenario.policies && self.prng.happens(ABOUT_RULE) {
+            let mut newest = self.prng.pick(&[unpaid, others])?.iter().rev();
+            let names_rule = |it: &&ArchivedPayment| {
+                matches!(it.receipt.detail(), Detail::Rule(_))
+                    && !it.payment.debit.has_sponsor_of(it.payment.credit)
+            };
+            about = newest.find(names_rule)?.clone();
+            (holder, kinds) =
+                (Holder::Institution(*self.prng.pick(&[BANK, SHOPS])?), ABOUT_OUTCOME);
+        }
         let reader = match holder {
             Holder::Institution(institution) => Reader::Institution(institution),
             Holder::Merchant(account) => Reader::Merchant(account),
@@ -69,7 +87,8 @@ impl Readers {
         let ledgers = hosted.map(|it| it.replica.ledger()).filter(|it| has(it, account));
         let ledgers = ledgers.filter(|it| !it.has_missing_sealed());
         let ledger = *self.prng.pick(&ledgers.collect::<Vec<_>>())?;
-        let Question { query, value, mut topic } = self.some_question(&about, account, ledger)?;
+        let Question { query, value, mut topic } =
+            self.some_question(kinds, &about, account, ledger)?;
         topic.has_moved = ledger.account(&account).is_some()
             && route_account(account, &context.cluster.genesis.routes) != ledger.chain();
         let request = RouterRequest::Query { chain: ledger.chain(), query: query.clone() };
@@ -123,13 +142,14 @@ impl Readers {
     /// A question about a payment or one of its accounts. `None` if there is nothing to find.
     fn some_question(
         &mut self,
+        kinds: Range<u64>,
         about: &ArchivedPayment,
         account: AccountId,
         ledger: &Ledger,
     ) -> Option<Question> {
         let (id, debit, credit) = (about.payment.id, about.payment.debit, about.payment.credit);
         let of_payment = Topic::of_payment(&about.payment, &about.receipt, about.submitter());
-        let (query, value, topic) = match self.prng.below(12) {
+        let (query, value, topic) = match kinds.start + self.prng.below(kinds.end - kinds.start) {
             0..3 => {
                 let (query, value) = balance(account, ledger);
                 (query, value, Topic::of_accounts(&[account]))

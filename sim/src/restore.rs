@@ -26,7 +26,6 @@ use tributary_types::{BlockHeight, ChainId, Domain, Encode as _};
 
 use crate::archive::ArchivedPayment;
 use crate::check::{Violation, Witness};
-use crate::clock::true_time;
 use crate::cluster::validator_key;
 use crate::context::Context;
 use crate::disk::Disk;
@@ -165,7 +164,7 @@ impl World {
                 .map_err(|error| Violation { checker: "epochs", text: error.to_string() })?;
             let (header, outcomes) = (result.header, result.outcomes);
             let block = ExecutedBlock { header: header.clone(), body: body.into(), outcomes };
-            let (now, disks) = (true_time(context.now_us), &context.disks);
+            let (now, disks) = (context.true_time(), &context.disks);
             let witness = Witness { node: 0, now, ledger: &ledger, disks };
             context.checks.executed(&block, &witness, &context.cluster);
             if context.scenario.upgrades {

@@ -9,9 +9,10 @@ use std::num::NonZero;
 use tributary_ledger::Parameters;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_replica::Limits;
-use tributary_types::ChainId;
+use tributary_types::{ChainId, TimeMs};
 
 pub use self::engines::{Attack, Engine};
+use crate::clock::START;
 use crate::prng::{Chance, Prng};
 use crate::profile::Profile;
 use crate::restore::RESTORE_MS;
@@ -39,6 +40,8 @@ const SEALING_ORDER_MS_MAX: u64 = 70;
 const GROWTH_WINDOW_S_MAX: u64 = 20;
 /// Ticks are most of the work in a calm run, so they are as rare as in production.
 const CALM_TICK_MS: u64 = 50;
+/// The beginnings of 16 January and of 1 February 2027.
+const MIDNIGHTS: [TimeMs; 2] = [TimeMs::new(1_800_057_600_000), TimeMs::new(1_801_440_000_000)];
 /// The last version of the rules without terms.
 const OLD_RULES_MAX: u64 = 5;
 
@@ -78,6 +81,10 @@ pub struct Scenario {
     pub charter: bool,
     /// Whether assets get an agent or one issuer. Only with `upgrades`.
     pub clearing: bool,
+    /// Whether there are policies and regulators. Only with `upgrades`.
+    pub policies: bool,
+    /// The true time at which the run begins.
+    pub start: TimeMs,
     /// When a backup is taken from which all nodes are restored, if they are. Not with `growth` or
     /// `sealing`.
     pub backup_at_ms: Option<u64>,
@@ -134,6 +141,8 @@ pub struct Overrides {
     pub charter: bool,
     /// Give assets an agent or one issuer. It implies upgrades.
     pub clearing: bool,
+    /// Release policies, and appoint regulators. It implies upgrades.
+    pub policies: bool,
     /// Restore the cluster from a backup. It excludes growth and sealing.
     pub restores: bool,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
@@ -164,7 +173,8 @@ impl Scenario {
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
-        let needs_upgrades = given.charter || given.clearing || given.engine != Engine::Raft;
+        let needs_upgrades =
+            given.charter || given.clearing || given.policies || given.engine != Engine::Raft;
         let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || needs_upgrades;
         let may_vary = upgrades && !given.restores && !given.lean;
         let mut grows = root.fork("growth");
@@ -199,6 +209,8 @@ impl Scenario {
             sealing,
             charter: given.charter,
             clearing: given.clearing,
+            policies: given.policies,
+            start: START,
             backup_at_ms: None,
             limits: limits(&mut root.fork("limits")),
             tick_ms: (shape.between(2, 5) * 10).max(if calm > 1 { CALM_TICK_MS } else { 0 }),
@@ -215,7 +227,9 @@ impl Scenario {
         };
         let scenario = if given.lean { scenario.into_lean(given) } else { scenario };
         let restores = given.restores && !growth && !sealing && !given.charter;
-        (if restores { scenario.with_restore() } else { scenario }).with_engine(given)
+        (if restores { scenario.with_restore() } else { scenario })
+            .with_engine(given)
+            .near_midnight()
     }
 
     /// The backup is early, because two branches of the run repeat all that comes before it.
@@ -226,6 +240,16 @@ impl Scenario {
         let rules = if self.clearing { RULES_MAX } else { self.parameters.rules };
         let parameters = Parameters { rules, ..self.parameters };
         Self { backup_at_ms: Some(at_ms), faulty_ms, parameters, ..self }
+    }
+
+    /// In two of three runs with policies, a day or a month ends in the second half of the faults.
+    fn near_midnight(self) -> Self {
+        let mut prng = Prng::new(self.seed).fork("midnight");
+        let Some(midnight) = MIDNIGHTS.get(prng.index(3)).filter(|_| self.policies) else {
+            return self;
+        };
+        let start = midnight.minus_ms(prng.between(self.faulty_ms / 2, self.faulty_ms * 7 / 8));
+        Self { start, ..self }
     }
 
     #[must_use]
@@ -260,6 +284,7 @@ impl Scenario {
         let flags = [
             (" --charter", given.charter),
             (" --clearing", given.clearing),
+            (" --policies", given.policies),
             (" --restores", given.restores),
             (" --wide", given.wide),
             (" --long", given.long),

@@ -13,6 +13,7 @@ mod operations;
 mod operator;
 mod payments;
 mod placement;
+mod policies;
 mod shape;
 mod terms;
 mod validators;
@@ -26,7 +27,6 @@ use tributary_types::{
     PaymentRecord, Reference,
 };
 
-use crate::clock::true_time;
 use crate::context::Context;
 use crate::orders::{Item, Order, OrderNumber};
 use crate::prng::{Chance, Prng};
@@ -45,6 +45,8 @@ const BURST_ORDERS: u64 = 12;
 const WITH_TERMS: Chance = Chance::percent(55);
 /// Share of orders that fill and read sealed pages, in a run with sealing.
 const FOR_SEALING: Chance = Chance::percent(75);
+/// Share of orders that are made for policies, in a run with them.
+const FOR_POLICIES: Chance = Chance::percent(30);
 /// Share of orders that concern placement, in a run with growth.
 const PLACEMENT: Chance = Chance::percent(6);
 
@@ -65,6 +67,7 @@ pub struct Workload {
     members: charter::Members,
     customers: customers::Customers,
     clearing: clearing::Clearing,
+    officers: policies::Officers,
     has_opened: bool,
     has_issued: bool,
 }
@@ -110,6 +113,7 @@ impl Workload {
             members: charter::Members::default(),
             customers: customers::Customers::new(context),
             clearing: clearing::Clearing::default(),
+            officers: policies::Officers::default(),
             has_opened: false,
             has_issued: false,
         }
@@ -145,6 +149,12 @@ impl Workload {
         if context.scenario.growth && self.prng.happens(PLACEMENT) {
             return self.placement_order(context);
         }
+        if context.scenario.policies
+            && self.prng.happens(FOR_POLICIES)
+            && let Some(order) = self.draw_for_policies(context)
+        {
+            return Some(order);
+        }
         let has_terms = context.scenario.upgrades && self.prng.happens(WITH_TERMS);
         let order = if has_terms { self.draw_with_terms(context) } else { None };
         order.or_else(|| self.draw_from(&ORDER_KINDS, context))
@@ -172,7 +182,7 @@ impl Workload {
     }
 
     fn id(&mut self, context: &Context) -> PaymentId {
-        PaymentId::new(true_time(context.now_us), self.entropy())
+        PaymentId::new(context.true_time(), self.entropy())
     }
 
     fn entropy(&mut self) -> [u8; 10] {

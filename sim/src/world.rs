@@ -346,7 +346,8 @@ impl World {
             self.context.checks.inspect_queues("unsynced writes", unsynced, UNSYNCED_MAX);
         }
         self.offer_epochs();
-        self.context.checks.inspect_waiting_work(self.context.now_us);
+        let now = self.context.true_time();
+        self.context.checks.inspect_waiting_work(self.context.now_us, now);
         self.context.release_overdue_strikes();
         let turn = self.context.now_us / INSPECT_US;
         let reads =

@@ -15,7 +15,7 @@ use tributary_types::{
 
 use super::outcomes::with_terms;
 use crate::model::ids::is_kept;
-use crate::orders::{Item, Order, OrderNumber, refuses_terms};
+use crate::orders::{Item, Order, OrderNumber, may_pass_later, refuses_terms};
 use crate::prng::Chance;
 use crate::profile::Liars;
 use crate::scenario::Scenario;
@@ -30,7 +30,7 @@ pub struct Concluded {
     decided: Decided,
     /// The contents of payments that were pending, by their contents without terms.
     pending: BTreeMap<Hash, Hash>,
-    /// Answers in blocks that leave the id unused: replays by a key, and refusals of terms or for headroom.
+    /// Answers in blocks that leave the id unused: replays by a key, and refusals of terms or that may pass.
     undecided: BTreeSet<(Hash, OutcomeCode)>,
     times: BTreeMap<ChainId, TimeMs>,
     /// The last answer to each order; no code if the order was never admitted.
@@ -85,7 +85,7 @@ impl Concluded {
             }
             if receipt.replay && origin.has_key()
                 || origin.terms.is_some() && refuses_terms(code)
-                || code == OutcomeCode::NoHeadroom
+                || may_pass_later(code)
             {
                 self.undecided.insert((hash, code));
             } else if code == OutcomeCode::Expired {

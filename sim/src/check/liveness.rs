@@ -12,7 +12,6 @@ use tributary_ledger::shape::ShapeView;
 use tributary_types::ChainId;
 
 use crate::client::Client;
-use crate::clock::true_time;
 use crate::context::Context;
 use crate::node::Node;
 use crate::workload::SHORT_HOLD_MS_MAX;
@@ -81,7 +80,7 @@ fn not_switched(context: &Context) -> Option<String> {
 /// Finds a hold that ends soon or should have ended. No read advances block time meanwhile, so the
 /// chain must make that block by itself.
 fn unreleased(context: &Context) -> Option<String> {
-    let soon = true_time(context.now_us).plus_ms(SHORT_HOLD_MS_MAX);
+    let soon = context.true_time().plus_ms(SHORT_HOLD_MS_MAX);
     context.checks.terms.iter().find_map(|(chain, terms)| {
         let until = terms.next_end_of_hold().filter(|until| *until <= soon)?;
         Some(format!("chain {chain} has not released a hold that ends at {until}"))

@@ -22,6 +22,7 @@
 //! | refunds | the refunds of a payment never exceed it, and it was committed |
 //! | holds | captures never exceed a hold; held money is not spent; holds end |
 //! | splits | a split pays all of its legs or none |
+//! | added legs | a fee has its payment, and stays within the signed maximum; an order seizes once |
 //! | clearing | no debt exceeds its cover, no supply its maximum; windows are exact; a wire counts once |
 //! | channels | every message arrives exactly once, in order, unchanged |
 //! | conservation | the books of each chain balance after each block, and those of all chains |
@@ -49,6 +50,7 @@
 
 mod accounts;
 mod acknowledged;
+mod added_legs;
 mod agreement;
 mod balances;
 mod bounds;
@@ -135,6 +137,7 @@ pub struct Checks {
     validators: validators::ValidatorChecks,
     once: once::Once,
     accounts: accounts::AccountChecks,
+    added_legs: added_legs::AddedLegs,
     order: order::RequestOrder,
     terms: BTreeMap<ChainId, terms::TermsChecks>,
     tally: Tally,
@@ -173,6 +176,7 @@ impl Checks {
             validators: validators::ValidatorChecks::new(cluster),
             once: once::Once::default(),
             accounts: accounts::AccountChecks::new(cluster),
+            added_legs: added_legs::AddedLegs::default(),
             order: order::RequestOrder::default(),
             terms: cluster.chains.iter().map(|chain| (*chain, terms())).collect(),
             tally: Tally::default(),
@@ -261,6 +265,8 @@ impl Checks {
         self.check("once", once);
         let accounts = self.accounts.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(accounts);
+        let added = self.added_legs.executed(&body, &block.outcomes);
+        self.report(added.map_err(Violation::at("added legs", header)));
         let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
         let authority = self.predicted.authority(header.chain);
         if let Some(terms) = self.terms.get_mut(&header.chain) {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use tributary_chain::Body;
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{ChainId, Link, OutcomeCode, PaymentId, PaymentRecord};
+use tributary_types::{ChainId, OutcomeCode, PaymentId, PaymentRecord};
 
-use super::outcomes::with_terms;
+use super::outcomes::{is_added_leg, with_terms};
 use crate::model::ids::is_kept;
 
 #[derive(Debug, Default)]
@@ -38,7 +38,7 @@ impl Once {
             // The outcome of a transfer from another chain is late too, but the id is not pending
             // here.
             let pending = self.decided.get(&own).is_some_and(|code| code.is_pending());
-            let is_leg = matches!(receipt.link(), Some(Link::LegOf(_)));
+            let is_leg = is_added_leg(receipt);
             let key = (chain, id, late && !pending && !is_leg);
             let before = self.decided.get(&key).copied();
             let place = || format!("chain {chain} id {id}: {} after {before:?}", receipt.code);

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, ChainId, Link, OutcomeCode, PaymentId, Receipt};
+use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId, Receipt};
+
+use super::outcomes::is_added_leg;
 
 #[derive(Debug, Default)]
 pub struct OncePerPayer(BTreeMap<(AccountId, PaymentId), Decision>);
@@ -42,7 +44,7 @@ impl OncePerPayer {
     ) -> Result<Booking, String> {
         let key = (routing_account(payment.debit, payment.credit), payment.id);
         let code = receipt.code;
-        if !is_late || matches!(receipt.link(), Some(Link::LegOf(_))) {
+        if !is_late || is_added_leg(receipt) {
             self.decide(key, Decision { chain, code, payment: Some(*payment), at_payee: None })?;
             return Ok(match code {
                 OutcomeCode::Committed => Booking::DebitAndCredit,

@@ -9,7 +9,6 @@ use tributary_chain::{Batch, Body, Header};
 use tributary_types::{ChainId, TimeMs};
 
 use super::{Checks, Violation};
-use crate::clock::true_time;
 use crate::devices::has_devices;
 use crate::profile::Profile;
 use crate::scenario::{Attack, Scenario};
@@ -59,7 +58,7 @@ impl Checks {
         self.pace.needless = Some(BTreeMap::new());
     }
 
-    pub fn inspect_waiting_work(&mut self, now_us: u64) {
+    pub fn inspect_waiting_work(&mut self, now_us: u64, now: TimeMs) {
         let Some(wait_ms) = self.pace.wait_ms_max else { return };
         let mut censored = self.pace.censored_at_us.values();
         if let Some((chain, at_us)) = censored.find(|it| now_us > it.1 + wait_ms * 1_000) {
@@ -68,7 +67,7 @@ impl Checks {
             return self.violate("censorship", text);
         }
         let overdue = self.predicted.ledgers().iter().find_map(|(chain, ledger)| {
-            let late_ms = true_time(now_us).since_ms(ledger.next_due()?.max(ledger.header().time));
+            let late_ms = now.since_ms(ledger.next_due()?.max(ledger.header().time));
             let is_late = ledger.bft().is_some() && late_ms > wait_ms + HELD_BACK_MS;
             is_late.then(|| format!("chain {chain} has work that was due {late_ms} ms ago"))
         });

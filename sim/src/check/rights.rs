@@ -30,8 +30,8 @@ pub struct Topic {
     pub is_public: bool,
     pub accounts: Vec<AccountId>,
     pub submitter: Option<InstitutionId>,
-    /// The payer whose balance a refusal states.
-    pub balance_of: Option<AccountId>,
+    /// The account whose balance, rule or fee a refusal states, with the tally's line for hiding that.
+    pub secret_of: Option<(AccountId, &'static str)>,
     /// Whether it is a refusal that another institution than the payer's gets without any right.
     pub is_strangers_refusal: bool,
     /// Whether the account is on another chain than at first. Only for the tally.
@@ -51,12 +51,21 @@ impl Topic {
 
     #[must_use]
     pub fn of_payment(payment: &Payment, receipt: &Receipt, by: Option<InstitutionId>) -> Self {
-        let balance_of = states_balance(receipt).then_some(payment.debit);
+        let secret_of = match receipt.detail() {
+            Detail::Available(_) => Some((payment.debit, "rights: payer's balance hidden")),
+            Detail::Rule(_) if receipt.code == OutcomeCode::CreditAccountFrozen => {
+                Some((payment.credit, "rights: payee's rule hidden"))
+            }
+            Detail::Rule(_) | Detail::Fee(_) => {
+                Some((payment.debit, "rights: payer's rule hidden"))
+            }
+            _ => None,
+        };
         let is_strangers_refusal = REFUSALS_BEFORE_RIGHTS.contains(&receipt.code)
             && by.is_some_and(|it| it != payment.debit.institution());
         Self {
             submitter: by,
-            balance_of,
+            secret_of,
             is_strangers_refusal,
             ..Self::of_accounts(&[payment.debit, payment.credit])
         }
@@ -98,18 +107,18 @@ impl Checks {
         query: &Query,
         shown: Option<&AnswerValue>,
     ) {
-        let may_see_balance =
-            topic.balance_of.map(|payer| holder.may_see(&Topic::of_accounts(&[payer]), rules));
+        let may_see_secret =
+            topic.secret_of.map(|(it, _)| holder.may_see(&Topic::of_accounts(&[it]), rules));
         let is_hidden = match query {
-            Query::ProveOutcome(_) => may_see_balance == Some(false),
+            Query::ProveOutcome(_) => may_see_secret == Some(false),
             _ => holder.is_spared(topic, rules),
         };
         let may_see = holder.may_see(topic, rules) && !is_hidden;
         let mut is_right = shown.is_some() == may_see;
         if let Some(AnswerValue::Payment(Some(found))) = shown {
-            is_right &= states_balance(&found.receipt) == (may_see_balance == Some(true));
-            if may_see_balance == Some(false) {
-                self.tally.count("rights: payer's balance hidden");
+            is_right &= states_secret(&found.receipt) == (may_see_secret == Some(true));
+            if let Some((_, line)) = topic.secret_of.filter(|_| may_see_secret == Some(false)) {
+                self.tally.count(line);
             }
         }
         if !is_right {
@@ -144,6 +153,6 @@ impl Checks {
     }
 }
 
-fn states_balance(receipt: &Receipt) -> bool {
-    matches!(receipt.detail(), Detail::Available(_))
+fn states_secret(receipt: &Receipt) -> bool {
+    matches!(receipt.detail(), Detail::Available(_) | Detail::Rule(_) | Detail::Fee(_))
 }

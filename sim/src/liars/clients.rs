@@ -13,7 +13,6 @@ use tributary_types::{
 };
 
 use super::KEPT_MAX;
-use crate::clock::true_time;
 use crate::cluster::{institution_key, other_institution, strangers_key};
 use crate::context::Context;
 use crate::prng::{Chance, Prng};
@@ -127,7 +126,7 @@ pub fn not_admitted(lie: &Lie, context: &mut Context) {
 }
 
 fn forgery(context: &mut Context) -> Option<Forgery> {
-    let id = PaymentId::new(true_time(context.now_us), fresh(&mut context.liar_prng));
+    let id = PaymentId::new(context.true_time(), fresh(&mut context.liar_prng));
     let Context { lies, liar_prng: prng, cluster, .. } = context;
     let seen = &lies.seen;
     match prng.below(10) {

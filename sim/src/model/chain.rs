@@ -18,6 +18,7 @@ use super::channel::{Accepted, Channel, Sent};
 use super::charter::{Authority, Governance};
 use super::choices::Choices;
 use super::clearing::Clearing;
+use super::compliance::{Compliance, Update};
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
 use super::engine::Engine;
@@ -42,6 +43,7 @@ pub struct Chain {
     pub(super) validators: Validators,
     pub(super) governance: Governance,
     pub(super) clearing: Clearing,
+    pub(super) compliance: Compliance,
     pub(super) shape: Shape,
     pub(super) plan: Plan,
     pub(super) accounts: BTreeMap<AccountId, Account>,
@@ -77,6 +79,8 @@ pub(super) struct Block {
     pub(super) touched: BTreeSet<AccountId>,
     /// They take effect at the end of the block.
     pub(super) new_rules: Vec<SetRules>,
+    /// They take effect after those.
+    pub(super) updates: Vec<Update>,
     /// The number of the last message to each chain before the block.
     pub(super) sent_before: BTreeMap<ChainId, u64>,
     /// See [`Choices::receipts`].
@@ -112,6 +116,8 @@ pub(super) struct SignedPayment<'a> {
     pub(super) batch: &'a Batch,
     pub(super) signature: Option<&'a Signature>,
     pub(super) terms: Option<&'a Terms>,
+    /// Until when the chain will keep its new key.
+    pub(super) key_until: Option<TimeMs>,
 }
 
 impl Chain {
@@ -137,6 +143,7 @@ impl Chain {
             plan: Plan::default(),
             governance: Governance::default(),
             clearing: Clearing::default(),
+            compliance: Compliance::default(),
             accounts: BTreeMap::new(),
             pointers: BTreeMap::new(),
             left: BTreeMap::new(),
@@ -252,7 +259,14 @@ impl Chain {
                     let signature = signature.map(|entry| &entry.signature);
                     let terms = batch.terms.iter().find(|entry| entry.payment == index);
                     let terms = terms.map(|entry| &entry.terms);
-                    self.run_payment(SignedPayment { payment, record, batch, signature, terms })
+                    self.run_payment(SignedPayment {
+                        payment,
+                        record,
+                        batch,
+                        signature,
+                        terms,
+                        key_until: None,
+                    })
                 }
             };
             self.block.receipts.push(receipt);

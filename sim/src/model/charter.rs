@@ -20,6 +20,7 @@ use tributary_types::{ChainId, Hash, InstitutionId, OutcomeCode, PaymentId, Publ
 pub(super) use self::changes::Notice;
 pub(super) use self::membership::Business;
 use super::chain::{Chain, Refused};
+use super::compliance::owner_of;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Governance {
@@ -56,6 +57,8 @@ pub struct Authority {
     pub arrived_with: Option<u64>,
     /// The same, if a scheme arrived at a chain that does not count.
     pub scheme_arrived_with: Option<u64>,
+    /// The same for a policy or a regulator.
+    pub policy_arrived_with: Option<u64>,
     /// The operations that a resolution allowed.
     pub resolved: Vec<PaymentId>,
     /// The successors that have acted, each with the institution that has left.
@@ -85,8 +88,9 @@ impl Chain {
     pub(super) fn authorize_and_operate(
         &mut self,
         by: InstitutionId,
-        Operation { id, action }: &Operation,
+        operation: &Operation,
     ) -> Result<(), Refused> {
+        let Operation { id, action } = operation;
         let (governance, now) = (&self.governance, self.block.time);
         let passed = governance.proposals.values().find(|it| {
             it.action == *action
@@ -98,13 +102,13 @@ impl Chain {
             let has_right = governance.charter.is_none()
                 && self.registry.is_operator(by)
                 && !matches!(action, Action::ChangeCharter(_));
-            let outcome = self.operate(by, action, has_right);
+            let outcome = self.operate(by, operation, has_right);
             if outcome == Err(OutcomeCode::Unauthorized.into()) {
                 self.block.seen.extend(self.line_of_refusal(action));
             }
             return outcome;
         };
-        self.operate(by, action, true)?;
+        self.operate(by, operation, true)?;
         for proposal in self.governance.proposals.values_mut().filter(|it| it.action == *action) {
             proposal.is_used = true;
         }
@@ -143,6 +147,7 @@ fn line_of_act(action: &Action) -> Option<&'static str> {
         Action::Register(_) => "charter: resolved, own batch key",
         Action::SetRules(_) => "charter: resolved, rules",
         Action::ChangeClearing(_) => "charter: resolved, clearing",
+        Action::ChangeCompliance(it) if owner_of(it).is_none() => "charter: resolved, compliance",
         Action::ChangeValidators(_) => "charter: resolved, validators",
         Action::ChangeShape(ShapeChange::AddChain(_)) => "charter: resolved, new chain",
         Action::ChangeShape(ShapeChange::CancelChain(_)) => "charter: resolved, cancelled chain",

@@ -47,6 +47,7 @@ pub(super) enum Told {
     Positions(AssetId),
     Accounts,
     Holds,
+    Orders,
     Refunded(Vec<Refunded>),
     Keys(Vec<KeyRow>),
     HandOver,
@@ -110,6 +111,9 @@ impl Chain {
                     }
                     Some(told) => self.note_of(peer, told)?,
                 };
+                if !self.plan.is_active(peer) {
+                    self.copy_to(peer, message, note.as_ref());
+                }
                 if let Some(channel) = self.channels.get_mut(&peer) {
                     channel.send(Sent { message: message.clone(), note });
                 }

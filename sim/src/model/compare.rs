@@ -6,6 +6,7 @@
 mod charter;
 mod choices;
 mod clearing;
+mod compliance;
 mod terms;
 
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
@@ -131,6 +132,7 @@ impl Model {
         chain.compare_registry(ledger)?;
         chain.compare_charter(ledger)?;
         chain.compare_clearing(ledger)?;
+        chain.compare_compliance(ledger)?;
         chain.compare_accounts(ledger)?;
         chain.compare_proxies(ledger)?;
         chain.compare_merchants(ledger)?;

@@ -5,7 +5,7 @@ mod hand_over;
 mod orders;
 mod placement;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
@@ -22,6 +22,7 @@ use super::channel::Channel;
 use super::charter::Notice;
 use super::choices::Told;
 use super::clearing::{Party, Report, Scheme, ShareOrder};
+use super::compliance::{Executed, Update};
 use super::difference::{Difference, expect};
 use super::terms::{Hold, Key, Refunded};
 
@@ -61,6 +62,8 @@ pub(super) enum Note {
     Scheme(Scheme),
     Shares(AssetId, Vec<(Party, ShareOrder)>),
     Positions(Report),
+    /// With the HF chain's version of the rules.
+    Compliance(Update, u64),
     Routes(RouteTable),
     Placement(PlacementEntry),
     Give {
@@ -70,6 +73,7 @@ pub(super) enum Note {
     },
     Accounts(Vec<(AccountId, Row)>),
     Holds(Vec<Hold>),
+    Orders(BTreeMap<AccountId, Vec<Executed>>),
     Refunded(Vec<Refunded>),
     /// With the slots of the group.
     Keys(SlotRange, Vec<Key>),
@@ -116,6 +120,7 @@ impl Chain {
                 expect(here, "the limits of a new chain", &self.current.limits, limits)?;
                 let awaited = self.governance.unconfirmed.get(&to);
                 expect(here, "the missing confirmation of a new chain", &None, &awaited)?;
+                self.check_copy(to)?;
                 self.plan.activate(to);
                 Ok(Some(Note::Limits(*limits)))
             }
@@ -147,6 +152,7 @@ impl Chain {
             Note::Scheme(scheme) => self.take_scheme(scheme),
             Note::Shares(asset, orders) => self.take_shares(*asset, orders),
             Note::Positions(report) => self.take_report(source, report.clone()),
+            Note::Compliance(update, rules) => self.take_update(update, *rules),
             Note::Limits(_) if self.shape.keeps_floats => {}
             Note::Limits(limits) => self.current.limits = *limits,
             Note::Routes(routes) => self.learn_routes(routes),
@@ -157,6 +163,10 @@ impl Chain {
             }
             Note::Accounts(rows) => return self.take_accounts(source, rows),
             Note::Holds(holds) => self.take_holds(holds),
+            Note::Orders(orders) => {
+                self.compliance.orders.extend(orders.clone());
+                self.block.seen.push("orders: moved");
+            }
             Note::Refunded(sums) => self.take_sums(sums),
             Note::Keys(_, keys) if keys.is_empty() && !self.version().has_signers => {
                 self.block.seen.push("signers: a chain with older rules is asked for room");

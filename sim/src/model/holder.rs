@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use tributary_chain::operation::FloatPolicy;
+use tributary_chain::policy::profile::Profile;
 use tributary_chain::{AccountStatus, Counters};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -11,6 +12,7 @@ use tributary_types::{
 };
 
 use super::chain::Chain;
+use super::compliance;
 use super::rules::{PROXY_TOTAL_MAX, TOTAL_MAX};
 use super::signers::Keys;
 
@@ -24,6 +26,9 @@ pub struct Account {
     pub(super) owner: Option<PublicKey>,
     /// `None` before the first change, and once the account is closed.
     pub(super) changed_keys: Option<Keys>,
+    pub(super) profile: Profile,
+    /// `None` until a rule reads them.
+    pub(super) counters: Option<compliance::Counters>,
     pub(super) last: Position,
 }
 
@@ -107,9 +112,19 @@ pub(super) struct Holder {
 }
 
 impl Account {
-    pub(super) const fn open(asset: AssetId, owner: Option<PublicKey>) -> Self {
-        let (status, last) = (AccountStatus::Open, Position::NONE);
-        Self { asset, status, debits: 0, credits: 0, owner, changed_keys: None, last }
+    pub(super) fn open(asset: AssetId, owner: Option<PublicKey>) -> Self {
+        let (status, profile, last) = (AccountStatus::Open, Profile::default(), Position::NONE);
+        Self {
+            asset,
+            status,
+            debits: 0,
+            credits: 0,
+            owner,
+            changed_keys: None,
+            profile,
+            counters: None,
+            last,
+        }
     }
 }
 
@@ -133,7 +148,7 @@ impl Chain {
     /// An account; for a merchant, the proxy or merchant on this chain.
     pub(super) fn holder(&self, id: AccountId) -> Option<Holder> {
         if let Some(account) = self.accounts.get(&id) {
-            let balance = || account.credits - account.debits - self.held(id);
+            let balance = || self.unblocked(id, account.credits - account.debits - self.held(id));
             return Some(Holder {
                 asset: account.asset,
                 status: account.status,
@@ -160,7 +175,7 @@ impl Chain {
             asset: merchant.asset,
             status: merchant.status,
             pays_when_closed: true,
-            available: Some(merchant.credits - merchant.debits),
+            available: Some(self.unblocked(id, merchant.credits - merchant.debits)),
             debits: merchant.debits,
             room: TOTAL_MAX.saturating_sub(merchant.credits),
             owner: None,

@@ -25,7 +25,7 @@ pub struct Decided {
 pub enum Content {
     Payment(PaymentRecord),
     WithTerms(Box<Request>),
-    /// A further leg of a split. No submission repeats it.
+    /// A further leg of a split, a fee or a seizure. No submission repeats it.
     Leg,
     Operation(Operation),
 }
@@ -106,12 +106,14 @@ impl Ids {
 #[must_use]
 pub fn is_kept(code: OutcomeCode) -> bool {
     use OutcomeCode::{
-        Expired, FromFuture, IdReused, KeyReused, LimitReached, Malformed, Moved, NoHeadroom,
-        OwnerSignatureInvalid, OwnerSignatureMissing, PeriodTooLong, ProofInvalid, TooManyKeys,
-        Unauthorized, UnknownKey, WrongChain,
+        ApprovalMissing, Expired, FeeAboveMaximum, FromFuture, IdReused, KeyReused, LimitReached,
+        Malformed, Moved, NoHeadroom, OwnerSignatureInvalid, OwnerSignatureMissing, PeriodTooLong,
+        ProofInvalid, TooManyKeys, Unauthorized, UnknownKey, WrongChain,
     };
     let again = [
+        ApprovalMissing,
         Expired,
+        FeeAboveMaximum,
         FromFuture,
         IdReused,
         KeyReused,

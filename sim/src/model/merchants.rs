@@ -35,7 +35,7 @@ impl Chain {
     }
 
     /// Grants as much of a request as the merchant has, and always answers. A frozen merchant pays
-    /// nothing.
+    /// nothing, and none pays what is blocked.
     pub(super) fn take_fund_request(
         &mut self,
         source: ChainId,
@@ -44,7 +44,11 @@ impl Chain {
         let (account, asset, requested) = (request.account, request.asset, request.amount);
         let merchant = self.merchants.get(&account)?;
         let sent = merchant.chains.get(&source).map_or(0, |known| known.funds_sent);
-        let available = merchant.credits - merchant.debits;
+        let balance = merchant.credits - merchant.debits;
+        let available = self.unblocked(account, balance);
+        if available < requested.get().min(balance) && merchant.status != AccountStatus::Frozen {
+            self.block.seen.push("orders: blocked money funds no proxy");
+        }
         let mut granted = requested.get().min(available).min(PROXY_TOTAL_MAX - sent);
         if merchant.status == AccountStatus::Frozen || !self.owe(source, asset, granted) {
             granted = 0;

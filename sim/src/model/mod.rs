@@ -13,7 +13,7 @@
 //! validators, departures and placement rules, no fixed limits on keys, holds and refunded payments or
 //! on their expiry in one block, no group that needs several messages for its accounts or holds, and no
 //! lying quorums. Other checks cover a lying quorum. In clearing it has no warnings, and no limit on
-//! members, turnovers and the journal.
+//! members, turnovers and the journal. It has no quotas, and no limit on policies and orders.
 //!
 //! Read [`chain`] first, then [`payments`].
 
@@ -23,6 +23,7 @@ mod charter;
 pub mod choices;
 mod clearing;
 pub mod compare;
+mod compliance;
 mod current_rules;
 mod difference;
 mod engine;
@@ -162,6 +163,7 @@ impl Model {
         chain.end_block(choices)?;
         body.step.iter().for_each(|step| chain.take_step(step));
         chain.apply_new_rules();
+        chain.apply_updates();
         let block = &chain.block;
         Ok(Prediction { receipts: block.receipts.clone(), late: block.late.clone(), deliveries })
     }

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use tributary_chain::message::MerchantNotice;
 use tributary_chain::operation::{
     Action, FloatPolicy, OpenMerchant, RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::placement::PlaceAccount;
 use tributary_chain::succession::ValidatorOrder;
-use tributary_chain::{AccountStatus, Message};
-use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, Position};
+use tributary_chain::{AccountStatus, Message, Operation};
+use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, PaymentId, Position};
 
 use super::chain::{Chain, Refused};
 use super::channel::Sent;
@@ -22,7 +21,7 @@ impl Chain {
     pub(super) fn operate(
         &mut self,
         by: InstitutionId,
-        action: &Action,
+        Operation { id, action }: &Operation,
         has_right: bool,
     ) -> Result<(), Refused> {
         match (action, self.is_hf()) {
@@ -84,6 +83,33 @@ impl Chain {
             }
             (Action::Clear(order), true) => self.take_agents_order(by, order),
             (Action::Vote(ballot), _) if ballot.chain == self.id => self.vote(by, ballot),
+            _ => self.operate_for_compliance(by, (*id, action), has_right),
+        }
+    }
+
+    fn operate_for_compliance(
+        &mut self,
+        by: InstitutionId,
+        (id, action): (PaymentId, &Action),
+        has_right: bool,
+    ) -> Result<(), Refused> {
+        let is_for_hf = user_of(action).is_none();
+        match action {
+            Action::ChangeCompliance(_) | Action::ChangeProfile(_) | Action::Enforce(_)
+                if is_for_hf == self.is_hf() && !self.version().has_compliance =>
+            {
+                Err(OutcomeCode::Malformed.into())
+            }
+            _ if is_for_hf != self.is_hf() => Err(OutcomeCode::WrongChain.into()),
+            Action::ChangeCompliance(change) => self.change_compliance(by, change, has_right),
+            Action::ChangeProfile(change) => {
+                self.check_sponsor(AccountClass::User, by, change.account, Business::Existing)?;
+                self.change_profile(change)
+            }
+            Action::Enforce(signed) => {
+                user_of(action).map_or(Ok(()), |user| self.check_home(user))?;
+                self.execute_order(id, signed)
+            }
             _ => Err(OutcomeCode::WrongChain.into()),
         }
     }
@@ -91,6 +117,8 @@ impl Chain {
     /// An account can be closed only if it is empty and neither a transfer nor a refund may come to it.
     fn set_account_status(&mut self, by: InstitutionId, set: &SetStatus) -> Result<(), Refused> {
         self.check_sponsor(AccountClass::User, by, set.account, Business::Existing)?;
+        let status = self.accounts.get(&set.account).map_or(set.status, |it| it.status);
+        self.check_closing(set.account, (status, set.status))?;
         let mut in_transit = self.in_transit.values().flatten();
         let mut waiting = self.proxies.values().flat_map(|proxy| &proxy.waiting);
         let expects = in_transit.any(|payment| payment.debit == set.account)
@@ -143,6 +171,7 @@ impl Chain {
         let known = self.merchants.get(&set.account);
         let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
         check_status(merchant.status, set.status)?;
+        self.check_closing(set.account, (merchant.status, set.status))?;
         merchant.status = set.status;
         self.announce_merchant(set.account, merchant)
     }
@@ -171,14 +200,9 @@ impl Chain {
 
     /// Tells every user chain about a change of a merchant, if there is one.
     fn announce_merchant(&mut self, account: AccountId, merchant: Merchant) -> Result<(), Refused> {
-        let of = |merchant: &Merchant| MerchantNotice {
-            account,
-            asset: merchant.asset,
-            status: merchant.status,
-            float: merchant.float,
-        };
-        let notice = of(&merchant);
-        if self.merchants.get(&account).map(of) != Some(notice) {
+        let of = |merchant: &Merchant| (merchant.asset, merchant.status, merchant.float);
+        if self.merchants.get(&account).map(of) != Some(of(&merchant)) {
+            let notice = self.notice_of_merchant(account, &merchant);
             self.announce(&Message::Merchant(notice).into())?;
             self.merchants.insert(account, merchant);
         }
@@ -222,13 +246,15 @@ impl Chain {
 }
 
 /// The user whose slot decides the chain of an operation.
-pub(super) const fn user_of(action: &Action) -> Option<AccountId> {
+pub(super) fn user_of(action: &Action) -> Option<AccountId> {
     match action {
         Action::OpenAccount(open) | Action::PlaceAccount(PlaceAccount { open, .. }) => {
             Some(open.account)
         }
         Action::SetAccountStatus(set) => Some(set.account),
         Action::ChangeSigners(order) => Some(order.account),
+        Action::ChangeProfile(change) => Some(change.account),
+        Action::Enforce(it) => Some(it.order.account).filter(|it| it.class() == AccountClass::User),
         _ => None,
     }
 }

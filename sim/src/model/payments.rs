@@ -32,6 +32,7 @@ impl Chain {
                 return Err(overflow);
             }
             if !proxy.waiting.is_empty() || proxy.totals.balance() < amount {
+                self.check_policies(signed, &[*payment])?;
                 return self.await_funds(payment);
             }
         }
@@ -39,13 +40,16 @@ impl Chain {
         if payee.room < amount {
             return Err(overflow);
         }
+        let passed = self.check_policies(signed, &[*payment])?;
         let line = if self.is_hf() {
             "clearing: no headroom, HF chain"
         } else {
             "clearing: no headroom, payment"
         };
         self.check_headroom(&[*payment], line)?;
-        Ok(self.move_money(payment, self.block.position()))
+        let receipt = self.move_money(payment, self.block.position());
+        self.follow_policies(passed);
+        Ok(receipt)
     }
 
     /// Checks chain, asset and amount, and that the batch's institution acts for `sponsored`.
@@ -89,6 +93,7 @@ impl Chain {
         }
         payer.map_or(Ok(()), check_pays)?;
         payee.map_or(Ok(()), check_is_paid)?;
+        self.check_blocks(payment)?;
         self.check_sponsor_of_payee(payment)
     }
 

@@ -6,6 +6,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, moved};
+use super::compliance::Passed;
 use super::holder::{Proxy, Request};
 use super::payments::check_available;
 use super::rules::{Version, WAITING_OF_CHAIN_MAX};
@@ -89,7 +90,10 @@ impl Chain {
             let covered = proxy.request.map_or(0, |request| request.covered);
             let position = self.block.late_position();
             let receipt = match self.check_refund(&payment) {
-                Ok(()) => self.move_money(&payment, position),
+                Ok(passed) => {
+                    self.follow_policies(passed);
+                    self.move_money(&payment, position)
+                }
                 Err(refused) => {
                     let short = refused.code == OutcomeCode::InsufficientFunds;
                     if short && !(cannot_pay && covered > 0) {
@@ -103,14 +107,15 @@ impl Chain {
         }
     }
 
-    fn check_refund(&mut self, payment: &Payment) -> Result<(), Refused> {
+    fn check_refund(&mut self, payment: &Payment) -> Result<Passed, Refused> {
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
         self.check_parties(payment, Some(&payer), Some(&payee))?;
         if payee.room < payment.amount.get() {
             return Err(OutcomeCode::AmountOverflow.into());
         }
-        check_available(&payer, payment.amount.get())
+        let passed = self.check_waiting(payment)?;
+        check_available(&payer, payment.amount.get()).map(|()| passed)
     }
 
     /// Removes the first refund of a queue. When the queue is empty, the next settlement takes the

@@ -64,6 +64,8 @@ pub struct Version {
     pub(super) has_signers: bool,
     /// Payments between institutions are counted.
     pub(super) has_clearing: bool,
+    /// The chain knows policies, levels and tags, and the orders of regulators.
+    pub(super) has_compliance: bool,
     /// The chain can switch to BFT.
     pub(super) has_engines: bool,
 }
@@ -88,6 +90,7 @@ impl Version {
             has_charters: number >= 8,
             has_signers: number >= 8,
             has_clearing: number >= 8,
+            has_compliance: number >= 8,
             has_engines: number >= 8,
         }
     }

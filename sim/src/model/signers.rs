@@ -41,12 +41,10 @@ impl Account {
 
 impl Chain {
     /// It is ignored if the payer has no keys, or the sender does not act for the payer.
-    /// The payment's own key would last until `key_until`.
     pub(super) fn check_joint_signature(
         &mut self,
         signed: SignedPayment<'_>,
         terms: &Terms,
-        key_until: Option<TimeMs>,
     ) -> Result<(), Refused> {
         let Some(JointSignature { expires, signatures }) = terms.joint_signature.as_deref() else {
             return Ok(());
@@ -65,7 +63,7 @@ impl Chain {
             Err((OwnerSignatureInvalid, "signers: refused, expired"))
         } else if signed.payment.id.time() >= *expires {
             Err((OwnerSignatureInvalid, "signers: refused, id after the expiry"))
-        } else if key_until < Some(expires.plus_ms(self.rules.id_window_back_ms)) {
+        } else if signed.key_until < Some(expires.plus_ms(self.rules.id_window_back_ms)) {
             Err((OwnerSignatureInvalid, "signers: refused, key kept too briefly"))
         } else {
             let sender = (self.rules.cluster, signed.batch.institution);
@@ -154,7 +152,7 @@ impl Chain {
 }
 
 /// One wrong signature spoils the others, even if they are enough.
-fn check_signatures(
+pub(super) fn check_signatures(
     signers: &Signers,
     needed: u16,
     message: &Hash,
@@ -174,7 +172,9 @@ fn check_signatures(
     }
 }
 
-fn check_form(Signers { keys, threshold, reset_delay_ms }: &Signers) -> Result<(), Rejected> {
+pub(super) fn check_form(
+    Signers { keys, threshold, reset_delay_ms }: &Signers,
+) -> Result<(), Rejected> {
     if *threshold == 0
         || keys.len() < usize::from(*threshold)
         || keys.len() > KEYS_MAX.min(BTreeSet::from_iter(keys).len())

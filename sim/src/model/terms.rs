@@ -60,6 +60,7 @@ pub struct Request {
     purpose: Option<Purpose>,
     refund: Option<(Option<Amount>, PaymentRecord)>,
     document: Option<DocumentFingerprint>,
+    fee_max: Option<Amount>,
 }
 
 impl Request {
@@ -75,6 +76,7 @@ impl Request {
             purpose,
             refund,
             document: terms.document,
+            fee_max: terms.fee_max,
         }
     }
 }
@@ -117,6 +119,8 @@ impl Chain {
             || has_alias && !self.version().has_aliases
             || terms.document.is_some() && !self.version().has_documents
             || terms.joint_signature.is_some() && !self.version().has_signers
+            || (terms.fee_max.is_some() || terms.approval.is_some())
+                && !self.version().has_compliance
             || terms.purpose.is_split_capture() && !self.version().has_split_captures
         {
             return Err(OutcomeCode::Malformed.into());
@@ -144,7 +148,8 @@ impl Chain {
             (None, Some((key, keep_ms))) => self.check_new_key(key, *keep_ms)?,
             (None, None) => {}
         }
-        self.check_joint_signature(signed, terms, new.as_ref().map(|(key, _)| key.until))?;
+        let signed = SignedPayment { key_until: new.as_ref().map(|(key, _)| key.until), ..signed };
+        self.check_joint_signature(signed, terms)?;
         let receipt = self.run_purpose(signed, &terms.purpose).unwrap_or_else(Refused::receipt);
         self.ids.remember(id, content, receipt.code, self.block.position());
         if receipt.code.is_pending() {

@@ -31,9 +31,11 @@ impl Chain {
         if !self.can_ask(peer) {
             return Err(OutcomeCode::LimitReached.into());
         }
+        let passed = self.check_policies(signed, &[*payment])?;
         self.check_headroom(&[*payment], "clearing: no headroom, transfer")?;
         self.ask_for_credit(peer, payment);
         let previous_debit = self.debit(payment.debit, amount, self.block.position());
+        self.follow_policies(passed);
         Ok(moved(OutcomeCode::InTransit, previous_debit, NO_ENTRY))
     }
 
@@ -145,7 +147,9 @@ impl Chain {
         if payee.room < amount {
             return Err(OutcomeCode::AmountOverflow.into());
         }
+        let passed = self.check_payee(payment, "policies: arriving transfer refused")?;
         self.be_owed(source, payment.asset, amount).ok_or(OutcomeCode::AmountOverflow)?;
+        self.follow_policies(passed);
         Ok(self.credit(payment.credit, amount, position))
     }
 }

@@ -18,7 +18,6 @@ use tributary_types::{ChainId, InstitutionId, PublicKey};
 
 pub(super) use self::adoption::{is_adoption_late, preparations};
 use super::Workload;
-use crate::clock::true_time;
 use crate::cluster::{BANK, SHOPS, THIRD, governing_key};
 use crate::context::Context;
 use crate::orders::{Item, Order, OrderNumber};
@@ -139,7 +138,7 @@ impl Workload {
     ) {
         let chain = actions.first().map(|it| it.chain(context.cluster.hf));
         let charter = chain.and_then(|it| context.checks.ledger(it)?.charter());
-        let (drafted, is_healing) = (true_time(context.now_us), context.healing);
+        let (drafted, is_healing) = (context.true_time(), context.healing);
         let is_short = !is_healing && self.prng.happens(SHORT_LIVED);
         // A chain's time may be ahead of the true time.
         let block_time = chain.and_then(|it| Some(context.checks.ledger(it)?.header().time));
@@ -167,7 +166,7 @@ impl Workload {
 
     /// Sends what the draft needs next. `None` once it has ended.
     fn advance(&mut self, draft: &mut Draft, context: &Context) -> Option<()> {
-        let (chain, now) = (draft.action.chain(context.cluster.hf), true_time(context.now_us));
+        let (chain, now) = (draft.action.chain(context.cluster.hf), context.true_time());
         let view = context.checks.ledger(chain)?.governance(None);
         let needed = view.needed_for(&draft.action)?;
         let found = view.proposals.iter().find(|(it, _)| it.resolution == draft.resolution);

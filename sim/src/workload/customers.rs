@@ -10,7 +10,7 @@ mod third;
 
 use tributary_chain::Action;
 use tributary_chain::operation::{FloatPolicy, OpenAccount, OpenMerchant};
-use tributary_chain::signers::SignersOrder;
+use tributary_chain::signers::{Signers, SignersOrder};
 use tributary_chain::terms::Terms;
 use tributary_ledger::Ledger;
 use tributary_routing::route_account;
@@ -52,8 +52,9 @@ pub(super) struct Customers {
 impl Customers {
     /// The users share the slots of the others, which move most often.
     pub(super) fn new(context: &Context) -> Self {
+        let keys = (0..KEYS).map(owner_key).collect();
         if !context.scenario.charter {
-            return Self::default();
+            return Self { keys, ..Self::default() };
         }
         let ranges = context.cluster.genesis.routes.user_ranges();
         let slots = ranges.iter().map(|it| it.first).chain(ranges.iter().map(|it| it.last)).cycle();
@@ -65,12 +66,18 @@ impl Customers {
             accounts(AccountClass::User, prefix, sponsors).iter().map(|it| it.0).collect()
         };
         Self {
-            keys: (0..KEYS).map(owner_key).collect(),
+            keys,
             signed: users("signed", &[BANK, BANK, SHOPS, THIRD]),
             plain: users("plain", &[THIRD, THIRD, BANK]),
             merchants: accounts(AccountClass::Hf, "shop", &[BANK, THIRD]),
             ..Self::default()
         }
+    }
+
+    /// The signers of an approval or a regulator. Two sets have one key in common.
+    pub(super) fn two_of_three(&self, number: usize) -> Signers {
+        let keys = self.keys.iter().skip(2 * number).take(3).map(SigningKey::public).collect();
+        Signers { keys, threshold: 2, reset_delay_ms: None }
     }
 
     /// Whether a refusal of this payment may not last. Other front-ends repeat, capture and refund the

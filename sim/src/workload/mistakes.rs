@@ -7,7 +7,6 @@ use tributary_types::{
 };
 
 use super::{Workload, asset_of};
-use crate::clock::true_time;
 use crate::cluster::{BANK, EURO, POUND, other_institution, strangers_key};
 use crate::context::Context;
 use crate::orders::{Item, Order};
@@ -74,14 +73,14 @@ impl Workload {
     fn old_id(&mut self, context: &Context) -> PaymentId {
         let back_ms = context.scenario.parameters.id_window_back_ms;
         let age_ms = self.prng.between(back_ms.saturating_sub(500), back_ms * 2);
-        PaymentId::new(true_time(context.now_us).minus_ms(age_ms), self.entropy())
+        PaymentId::new(context.true_time().minus_ms(age_ms), self.entropy())
     }
 
     /// An id that is about as new as the id window allows, or much newer.
     fn early_id(&mut self, context: &Context) -> PaymentId {
         let ahead_ms = context.scenario.parameters.id_window_ahead_ms;
         let lead_ms = self.prng.between(ahead_ms.saturating_sub(500), ahead_ms * 2);
-        PaymentId::new(true_time(context.now_us).plus_ms(lead_ms), self.entropy())
+        PaymentId::new(context.true_time().plus_ms(lead_ms), self.entropy())
     }
 
     /// A payment from an account with an owner key, whose owner signature is missing, for another

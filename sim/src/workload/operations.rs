@@ -8,7 +8,6 @@ use tributary_chain::{Action, Operation};
 use tributary_types::{AccountId, Amount, AssetId, ChainId, InstitutionId, PaymentKind};
 
 use super::{Workload, asset_of, owner_of};
-use crate::clock::true_time;
 use crate::cluster::{BANK, SHOPS, institution_key};
 use crate::context::Context;
 use crate::orders::{Item, Order};
@@ -70,7 +69,7 @@ impl Workload {
     }
 
     fn open_placed(&mut self, context: &Context) -> Option<Order> {
-        let now = true_time(context.now_us);
+        let now = context.true_time();
         let (chain, account) = self.directory.place(now, &mut self.prng)?;
         let open = OpenAccount { account, asset: asset_of(account), owner: None };
         Some(self.operation(context, chain, account.institution(), Action::OpenAccount(open)))

@@ -8,7 +8,6 @@ use tributary_chain::shape::ShapeChange;
 use tributary_types::{AccountClass, AccountId, AccountName};
 
 use super::{Workload, asset_of};
-use crate::clock::true_time;
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::orders::Order;
@@ -45,7 +44,7 @@ impl Workload {
     fn some_rule(&mut self, context: &Context) -> Option<Placement> {
         let (purpose, slot) = (self.some_purpose(), self.some_usual_id()?.slot()?);
         let user = if purpose.is_none() { Some(self.some_usual_id()?) } else { None };
-        let until = true_time(context.now_us).plus_ms(self.prng.below(RULE_MS_MAX));
+        let until = context.true_time().plus_ms(self.prng.below(RULE_MS_MAX));
         let until = (self.prng.below(2) == 0).then_some(until);
         Some(Placement { user, purpose, until, slots: vec![(slot, slot)], ..Placement::default() })
     }

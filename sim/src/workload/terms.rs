@@ -14,7 +14,6 @@ use tributary_types::{AccountId, Amount, Detail, Domain, PaymentKind, PaymentRec
 
 use super::{ORDER_KINDS, OrderKind, Workload, asset_of};
 use crate::archive::Archive;
-use crate::clock::true_time;
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::orders::{Item, Order};
@@ -115,7 +114,7 @@ impl Workload {
     }
 
     /// Some short holds take about all of the payer's money.
-    fn hold(&mut self, context: &mut Context) -> Option<Order> {
+    pub(super) fn hold(&mut self, context: &mut Context) -> Option<Order> {
         let mut payment = self.pay_merchant(context)?.payment()?;
         let mut duration_ms = self.prng.between(1, SHORT_HOLD_MS_MAX);
         match self.prng.below(10) {
@@ -173,14 +172,14 @@ impl Workload {
 
     /// Mostly one whose time is not over.
     fn some_hold(&mut self, context: &Context) -> Option<Payment> {
-        let (now, any) = (true_time(context.now_us), self.prng.below(8) == 0);
+        let (now, any) = (context.true_time(), self.prng.below(8) == 0);
         let lasts = |detail| matches!(detail, Detail::HeldUntil(until) if now < until);
         let mut drawn = (0..6).filter_map(|_| self.mostly_recent(&context.archive.holds));
         drawn.find(|hold| any || lasts(hold.receipt.detail())).map(|hold| hold.payment)
     }
 
     /// Some splits have legs that the payer can afford one by one, but not together.
-    fn split(&mut self, context: &mut Context) -> Option<Order> {
+    pub(super) fn split(&mut self, context: &mut Context) -> Option<Order> {
         let payment = self.pay_merchant(context)?.payment()?;
         let most = if self.prng.below(8) == 0 { 900 } else { 30 };
         let mut legs = Vec::new();

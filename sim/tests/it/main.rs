@@ -14,6 +14,7 @@ mod model_liars;
 mod model_operations;
 mod model_workload;
 mod model_world;
+mod policies;
 mod quick;
 mod quorum;
 mod regressions;

@@ -9,7 +9,6 @@ use tributary_ledger::{Balance, Ledger};
 use tributary_types::{AssetId, ChainId, InstitutionId, TimeMs};
 
 use super::{ClearingChecks, schemes};
-use crate::clock::true_time;
 use crate::context::Context;
 use crate::tally::Tally;
 
@@ -29,7 +28,7 @@ impl ClearingChecks {
 
     /// `None` once all is reported, and no chain has sent a message for a while.
     pub fn under_way(&self, context: &Context) -> Option<String> {
-        let since = true_time(context.now_us).minus_ms(SILENCE_MS);
+        let since = context.true_time().minus_ms(SILENCE_MS);
         if let Some((chain, _)) = self.sent.iter().find(|(_, (_, last))| *last > since) {
             return Some(format!("chain {chain} still sends messages"));
         }

@@ -9,11 +9,11 @@ use tributary_ledger::{Balance, Ledger};
 use tributary_routing::{RouteTable, route_account, routing_account};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, AssetId, BlockHeight, ChainId, InstitutionId, Link, OutcomeCode, PaymentId,
+    AccountId, Amount, AssetId, BlockHeight, ChainId, InstitutionId, OutcomeCode, PaymentId,
     Receipt, TimeMs,
 };
 
-use crate::check::outcomes::Origin;
+use crate::check::outcomes::{Origin, is_added_leg};
 
 const FIRST_WITH_CLEARING: u64 = 8;
 
@@ -70,7 +70,7 @@ impl Payments {
         self.payers.insert(payment.debit.institution());
         let (chain, user) = (ledger.chain(), routing_account(payment.debit, payment.credit));
         let (key, amount) = ((user, payment.id), Balance::from(payment.amount));
-        if origin.institution.is_none() && !matches!(receipt.link(), Some(Link::LegOf(_))) {
+        if origin.institution.is_none() && !is_added_leg(receipt) {
             let is_at_payee = self.open.get(&key).is_none_or(|it| it.chain != chain);
             if is_at_payee {
                 return Ok(());

@@ -77,6 +77,7 @@ impl Refunds {
             _ if paid.refunded > 0 => tally.count("refund: a further part"),
             Some(Link::CaptureOf(_)) => tally.count("refund: of a capture"),
             Some(Link::LegOf(_)) => tally.count("refund: of a leg"),
+            Some(Link::FeeOf(_)) => tally.count("refund: of a fee"),
             _ => {}
         }
         paid.refunded += refund.amount.get();

@@ -45,12 +45,17 @@ impl Rules {
         if header.height.get() == 1 && version >= FIRST_WITH_TERMS {
             tally.count("rules: terms since the genesis");
         }
-        let arrived_with = authority.arrived_with.max(authority.scheme_arrived_with);
+        let arrived_with = authority
+            .arrived_with
+            .max(authority.scheme_arrived_with)
+            .max(authority.policy_arrived_with);
         if let Some(version) = arrived_with.filter(|new| *new > version) {
             tally.count(if authority.arrived_with.is_some() {
                 "charter: upgrades a chain"
-            } else {
+            } else if authority.scheme_arrived_with.is_some() {
                 "clearing: upgrades a chain"
+            } else {
+                "policies: upgrade a chain"
             });
             *self = Self { version, since: header.height };
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::terms::Purpose;
 use tributary_ledger::Ledger;
-use tributary_types::{AccountId, PaymentKind};
+use tributary_types::{AccountId, Link, PaymentKind};
 
 use super::Outcome;
 use crate::tally::Tally;
@@ -47,7 +47,10 @@ impl Splits {
             }
             if outcome.is_paid() {
                 *self.received.entry(payment.credit).or_default() += payment.amount.get();
-                if outcome.is_late() {
+                // The checker `added legs` accounts for these.
+                let is_other =
+                    matches!(outcome.receipt.link(), Some(Link::FeeOf(_) | Link::SeizedBy(_)));
+                if outcome.is_late() && !is_other {
                     tally.count("split: further leg paid");
                     paid.push((payment.debit, payment.credit, payment.amount));
                 }

@@ -2,6 +2,7 @@
 
 use tributary_chain::Action;
 use tributary_chain::charter::{ActionClass, CharterChange, Member};
+use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::membership::Departure;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::shape::ShapeChange;
@@ -9,6 +10,7 @@ use tributary_chain::trust::TrustChange;
 use tributary_types::{InstitutionId, TimeMs};
 
 use super::{Governance, Proposal};
+use crate::model::compliance::owner_of;
 
 #[derive(Default)]
 pub(super) struct Quorum {
@@ -28,6 +30,10 @@ impl Governance {
                 self.of_class(ActionClass::Assets)
             }
             Action::SetRules(_) => self.of_class(ActionClass::Rules),
+            Action::ChangeCompliance(change) if owner_of(change).is_none() => match **change {
+                ComplianceChange::Appoint(_) => self.of_class(ActionClass::Members),
+                _ => self.of_class(ActionClass::Rules),
+            },
             Action::ChangeValidators(_) => self.of_class(ActionClass::Validators),
             Action::ChangeShape(change) => self.of_class(self.class_of(change)),
             Action::ChangeCharter(change) => self.of_change(change),

@@ -1,7 +1,9 @@
 //! Reads a ledger's [`Choices`] after a block.
 
 use tributary_chain::Message;
+use tributary_chain::policy::release::ReleasedPolicy;
 use tributary_ledger::clearing::Viewer;
+use tributary_ledger::compliance::Quotas;
 use tributary_ledger::sealed::LogId;
 use tributary_ledger::shape::{AddedChain, Group};
 use tributary_ledger::{BlockOutcomes, KeptKey, Ledger, RefundedPayment};
@@ -12,6 +14,7 @@ use tributary_types::{AssetId, Encode as _};
 use crate::model::charter::Notice;
 use crate::model::choices::{Choices, KeyRow, SealedRows, Told};
 use crate::model::clearing::{Party, Scheme, ShareOrder};
+use crate::model::compliance::Update;
 use crate::model::growth::Note;
 use crate::model::terms::Refunded;
 use crate::model::{Difference, Model};
@@ -102,10 +105,22 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
         })),
         25 => Told::Order(Note::Shares(Decode::decode(reader)?, share_orders(reader)?)),
         26 => Told::Positions(Decode::decode(reader)?),
-        // The signers, 23, travel with their accounts in the model.
-        6 | 9 | 19 | 20 | 23 => Told::Other,
+        27 => Told::Predicted(Note::Compliance(update(reader)?, Decode::decode(reader)?)),
+        29 => Told::Orders,
+        // The signers, 23, and the profiles, 28, travel with their accounts in the model.
+        6 | 9 | 19 | 20 | 23 | 28 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
     })
+}
+
+fn update(reader: &mut Reader<'_>) -> Result<Update, DecodeError> {
+    match u8::decode(reader)? {
+        1 => ReleasedPolicy::decode(reader).map(|it| Update::Policy(it.release, it.tables)),
+        2 => Vec::decode(reader).map(Update::Only),
+        3 => Vec::decode(reader).map(Update::Regulators),
+        4 => Quotas::decode(reader).map(|_| Update::Quotas),
+        tag => Err(DecodeError::Invalid { what: "update of compliance", value: tag.into() }),
+    }
 }
 
 fn share_orders(reader: &mut Reader<'_>) -> Result<Vec<(Party, ShareOrder)>, DecodeError> {

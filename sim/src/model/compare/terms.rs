@@ -2,7 +2,7 @@
 
 use tributary_ledger::{AccountHolds, Hold, KeyScope, Ledger, RefundedPayment, RulesView};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount};
+use tributary_types::{AccountClass, AccountId, Amount};
 
 use crate::model::chain::Chain;
 use crate::model::difference::{Difference, expect};
@@ -64,8 +64,8 @@ impl Chain {
             expect(here, format_args!("hold {id}"), &Some(expected), &ledger.hold(payer, id))?;
             all.push(expected);
         }
-        for id in self.accounts.keys().copied() {
-            let Some(available) = self.holder(id).and_then(|it| it.available) else { continue };
+        for (&id, account) in self.accounts.iter().filter(|it| it.0.class() == AccountClass::User) {
+            let available = account.credits - account.debits - self.held(id);
             let expected = AccountHolds {
                 held: Amount::new(self.held(id)),
                 available: Amount::new(available).into(),

@@ -12,6 +12,7 @@ use super::Note;
 use super::former_owners::FormerOwner;
 use crate::model::chain::Chain;
 use crate::model::choices::Told;
+use crate::model::compliance::Executed;
 use crate::model::difference::{Difference, expect};
 use crate::model::holder::Account;
 use crate::model::terms::{Hold, Key, Refunded};
@@ -22,6 +23,7 @@ pub struct Parcel {
     slots: SlotRange,
     accounts: Vec<(AccountId, Row)>,
     holds: Vec<Hold>,
+    orders: BTreeMap<AccountId, Vec<Executed>>,
     keys: Vec<Key>,
     sums: Vec<Refunded>,
     owners: Vec<FormerOwner>,
@@ -60,6 +62,7 @@ impl Chain {
             slots,
             accounts: self.give_accounts(slots)?,
             holds: self.give_holds(slots),
+            orders: self.give_orders(slots),
             keys: self.give_keys(slots),
             sums: self.give_sums(slots),
             owners: self.owners_of(slots),
@@ -103,8 +106,11 @@ impl Chain {
             Told::Refunded(rows) => Some(Note::Refunded(self.sums_to_send(rows, sums)?)),
             Told::Accounts => parcel.as_mut().map(|it| Note::Accounts(it.accounts.split_off(0))),
             Told::Holds => parcel.as_mut().map(|it| Note::Holds(it.holds.split_off(0))),
+            Told::Orders => parcel.as_mut().map(|it| Note::Orders(std::mem::take(&mut it.orders))),
             Told::HandOver => {
-                let sent = parcel.take().filter(|it| it.accounts.is_empty() && it.holds.is_empty());
+                let sent = parcel.take().filter(|it| {
+                    it.accounts.is_empty() && it.holds.is_empty() && it.orders.is_empty()
+                });
                 sent.map(|it| Note::HandOver(Box::new(it)))
             }
             _ => None,
@@ -128,6 +134,9 @@ impl Chain {
                             return Err(self.differs("signers under older rules", "none", id));
                         }
                         self.block.seen.push("signers: moved");
+                    }
+                    if account.counters.is_some() {
+                        self.block.seen.push("policies: totals moved");
                     }
                     let owed =
                         self.be_owed(source, account.asset, account.credits - account.debits);

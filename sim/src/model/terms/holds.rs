@@ -59,9 +59,11 @@ impl Chain {
         {
             return Err(OutcomeCode::LimitReached.into());
         }
+        let passed = self.check_policies(signed, &[payment])?;
         self.check_headroom(&[payment], "clearing: no headroom, hold")?;
         let until = self.block.time.plus_ms(duration_ms);
         self.keep_hold(Hold { payment, rest: payment.amount.get(), until });
+        self.follow_policies(passed);
         Ok(Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into())))
     }
 

@@ -24,6 +24,11 @@ pub struct Refunded {
 }
 
 impl TermsState {
+    /// Whether this waiting refund has proved its payment.
+    pub(in crate::model) fn names_payment(&self, refund: PaymentId) -> bool {
+        self.pending.get(&refund).is_some_and(|it| it.refund_of.is_some())
+    }
+
     /// All that takes room: the sums that are in no page, and every record of every page.
     pub(in crate::model) fn stored_sums(&self) -> impl Iterator<Item = &Refunded> {
         let unsealed = self.refunded.values().filter(|(_, is_sealed)| !is_sealed);
@@ -113,6 +118,7 @@ impl Chain {
         }
         let payment = proof.record.parse().map_err(|_| OutcomeCode::NotRefundable)?;
         if proof.receipt.code != OutcomeCode::Committed
+            || matches!(proof.receipt.link(), Some(Link::SeizedBy(_)))
             || payment.kind != PaymentKind::Payment
             || payment.debit != refund.credit
             || payment.credit != refund.debit

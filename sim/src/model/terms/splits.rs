@@ -20,8 +20,11 @@ impl Chain {
         self.check_payees(&legs)?;
         self.check_owner(&payer, signed)?;
         check_available(&payer, legs.iter().map(|leg| leg.amount.get()).sum())?;
+        let passed = self.check_policies(signed, &legs)?;
         self.check_headroom(&legs, "clearing: no headroom, split")?;
-        Ok(linked(self.pay_legs(&legs), Link::LegOf(legs[0].id)))
+        let receipt = linked(self.pay_legs(&legs), Link::LegOf(legs[0].id));
+        self.follow_policies(passed);
+        Ok(receipt)
     }
 
     pub(super) fn checked_legs(
@@ -50,13 +53,16 @@ impl Chain {
     /// Returns the receipt of the first leg, without a link.
     pub(super) fn pay_legs(&mut self, legs: &[Payment]) -> Receipt {
         let receipt = self.move_money(&legs[0], self.block.position());
-        for leg in &legs[1..] {
-            let position = self.block.late_position();
-            let paid = linked(self.move_money(leg, position), Link::LegOf(legs[0].id));
-            self.ids.remember(leg.id, Content::Leg, paid.code, position);
-            self.block.late.push((PaymentRecord::from(leg), paid));
-        }
+        legs[1..].iter().for_each(|leg| self.pay_added_leg(leg, Link::LegOf(legs[0].id)));
         receipt
+    }
+
+    /// Pays a further leg, a fee or a seizure as the next late outcome.
+    pub(in crate::model) fn pay_added_leg(&mut self, leg: &Payment, link: Link) {
+        let position = self.block.late_position();
+        let paid = linked(self.move_money(leg, position), link);
+        self.ids.remember(leg.id, Content::Leg, paid.code, position);
+        self.block.late.push((PaymentRecord::from(leg), paid));
     }
 
     fn check_leg(&self, leg: &Payment, earlier: &[Payment]) -> Result<(), OutcomeCode> {

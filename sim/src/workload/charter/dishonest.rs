@@ -11,7 +11,6 @@ use tributary_types::Hash;
 
 use super::Draft;
 use super::adoption::planted_key;
-use crate::clock::true_time;
 use crate::cluster::{PLANTED_KEY, SHOPS, governing_key, institution_key};
 use crate::context::Context;
 use crate::workload::Workload;
@@ -78,7 +77,7 @@ impl Workload {
 
     /// The member approves an action of the HF chain, and submits it at once.
     fn act_alone(&mut self, liar: &Member, action: AdminAction, context: &Context) -> Option<()> {
-        let (hf, now) = (context.cluster.hf, true_time(context.now_us));
+        let (hf, now) = (context.cluster.hf, context.true_time());
         let view = context.checks.ledger(hf)?.governance(None);
         let resolution = view.draft(vec![action.clone()], now..now.plus_ms(5_000), 0);
         self.cast(liar.institution, self.ballot(hf, &resolution, liar, true, context)?);

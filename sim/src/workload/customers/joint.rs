@@ -9,7 +9,6 @@ use tributary_types::{AccountId, Amount, PaymentId, PaymentKind, PaymentRecord};
 
 use super::ledger_of;
 use crate::archive::UPGRADED;
-use crate::clock::true_time;
 use crate::context::Context;
 use crate::orders::{Item, Order};
 use crate::workload::{SHORT_HOLD_MS_MAX, Workload};
@@ -28,7 +27,7 @@ impl Workload {
         let Parameters { id_window_back_ms, id_window_ahead_ms, .. } = context.scenario.parameters;
         let keep_ms = id_window_back_ms + id_window_ahead_ms + VALID_MS;
         let key = CallerKey::new(&format!("joint {}", payment.id), keep_ms);
-        let (now, mut terms) = (true_time(context.now_us), Terms::new(Some(key), purpose));
+        let (now, mut terms) = (context.true_time(), Terms::new(Some(key), purpose));
         let (mut expires, mut signed_for) = (now.plus_ms(VALID_MS), institution);
         match self.prng.below(20) {
             0 => (payment.id, expires) = (PaymentId::new(now.minus_ms(1), self.entropy()), now),
@@ -68,7 +67,7 @@ impl Workload {
         let all = &self.customers.payments;
         let recent = *self.prng.pick(&[6, all.len()])?;
         let (first, mut terms) = self.prng.pick(&all[all.len().saturating_sub(recent)..])?.clone();
-        let time = *self.prng.pick(&[first.id.time(), true_time(context.now_us)])?;
+        let time = *self.prng.pick(&[first.id.time(), context.true_time()])?;
         let payment = Payment { id: PaymentId::new(time, self.entropy()), ..first };
         if self.prng.below(4) == 0 {
             terms.key.as_mut()?.hash ^= 1;
