@@ -117,9 +117,7 @@ when = { currency = "GBP" }
 then.fee = { to = "shop", fixed = "0.25" }
 "#;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do() {
-    wait_if_midnight_is_near();
+fn with_limits() -> Cluster {
     let cluster = Cluster::up(SMALL);
     for name in ["ann", "bob"] {
         cluster.says(&format!("accounts open {name} --currency GBP"), 0, &[]);
@@ -131,6 +129,13 @@ async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do()
     assert_eq!(cluster.json(&["accounts", "show", "ann"]).get("compliance"), None);
     cluster.says(&format!("policy publish {}", file(&cluster, "limits.toml", RULES)), 0, &[]);
     cluster.says("policy release limits@1 --currency GBP", 0, &["relays of release 0.1"]);
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do() {
+    wait_if_midnight_is_near();
+    let cluster = with_limits();
 
     let client = cluster.client().await;
     let find = async |name: &str| client.resolve_any(&name.parse().unwrap()).await.unwrap();
