@@ -585,3 +585,19 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryOldBlocksProblem",alertstate="firing"})
         eval_time: 11m
         exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_alerts_failures_total{instance="ill"}', values: "0+1x15"}
+      - {series: 'tributary_gateway_alert_failures_total{instance="well"}', values: "0 1x14"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryAlertsDelayed",alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_alerts_dropped_payments_total{instance="ill"}', values: "0 5 9"}
+      - {series: 'tributary_alerts_dropped_payments_total{instance="well"}', values: "9 9 9"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryAlertsWindowFull",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]

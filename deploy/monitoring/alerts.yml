@@ -429,6 +429,21 @@ groups:
         annotations:
           summary: "The warehouse of {{ $labels.instance }} lacks the last minutes."
           description: "Check its store, and read its log."
+      - alert: TributaryAlertsDelayed
+        expr: >-
+          (increase(tributary_alerts_failures_total[5m]) or increase(tributary_gateway_alert_failures_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot pass on alerts about payments."
+          description: "Compliance officers get them late. Check the store of alerts, and read its log."
+      - alert: TributaryAlertsWindowFull
+        expr: >-
+          increase(tributary_alerts_dropped_payments_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} forgets payments before their window ends."
+          description: "It misses slow patterns. Raise `payments_max` under `[alerts]`, or shorten `window_seconds`."
       - alert: TributaryBackupBehind
         expr: >-
           tributary_backup_lag_seconds > 60

@@ -183,6 +183,7 @@ test("holds, splits and refunds", async () => {
   await has(9_400n);
   const leg = await api.refund("f", { payment: id, amount: 90n, currency });
   assert.deepEqual(leg.other_legs, [{ id: legs[1]!.id, payee: other.id, amount: 10n }]);
+  assert.equal((await api.dryRunRefund("e", { payment: paid.id })).payer_type, "merchant");
   assert.equal((await api.refund("e", { payment: paid.id, amount: 100n, currency })).refund_of, paid.id);
 });
 

@@ -45,6 +45,7 @@ class Policies(unittest.TestCase):
         customer = api.get_customer_compliance(NAME)
         self.assertEqual((customer["totals"]["paid_today"], customer["blocked_amount"]), (600, 0))
         self.assertEqual(api.get_payment_policies(paid["id"])["payer"], customer["policies"])
+        self.assertEqual(api.dry_run_refund("c", {"payment": paid["id"]})["payee"], account)
         self.assertIn(api.withdraw_policy(NAME), list(api.policies()))
         self.assertEqual([it.get("version") for it in api.policy_releases(NAME)], [None, 1])
 

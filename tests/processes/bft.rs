@@ -18,16 +18,6 @@ const ONE_CHAIN: &[&str] = &["--engine", "bft", "--chains", "1", "--relays", "1"
 const WAIT: Duration = Duration::from_secs(120);
 
 impl Cluster {
-    /// The node that proposes for a chain, once it has one.
-    pub fn proposer(&self, chain: u64) -> String {
-        let mut found = None;
-        wait_until("the chain has a proposer", WAIT, || {
-            found = self.leader(chain);
-            found.is_some()
-        });
-        found.expect("a proposer")
-    }
-
     /// A field of each chain in `status`.
     fn of_chains(&self, field: &str) -> Vec<Value> {
         let status = self.json(&["status", "--wait", "120"]);
@@ -67,12 +57,12 @@ fn a_shop_is_paid_once_through_a_kill_a_drain_a_lost_disk_growth_and_a_restore()
 
     // The proposer stays dead until the payment is made.
     cluster.signal("supervisor", Signal::SIGSTOP);
-    cluster.signal(&cluster.proposer(1), Signal::SIGKILL);
+    cluster.signal(&cluster.elected(1), Signal::SIGKILL);
     pay(2);
     cluster.signal("supervisor", Signal::SIGCONT);
     assert_eq!(cluster.of_chains("tolerated_liars"), [1; 2]);
 
-    let drained = cluster.proposer(1);
+    let drained = cluster.elected(1);
     cluster.says(&format!("node drain {drained}"), 0, &["may be stopped"]);
     pay(3);
     cluster.says(&format!("node resume {drained}"), 0, &[]);

@@ -273,6 +273,16 @@ impl Cluster {
         found["leader"].as_str().map(str::to_owned)
     }
 
+    /// The process that leads a chain or proposes for it, once there is one.
+    pub fn elected(&self, chain: u64) -> String {
+        let mut found = None;
+        wait_until("the chain has a leader", READY_WAIT, || {
+            found = self.leader(chain);
+            found.is_some()
+        });
+        found.expect("a leader")
+    }
+
     fn failure(&self, output: &Output) -> String {
         let logs = self.path.join("logs");
         let mut message = format!("{}\n{}", text(&output.stdout), text(&output.stderr));

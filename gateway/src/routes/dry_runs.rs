@@ -1,4 +1,4 @@
-//! `/v1/dry-runs`: checks the request for a payment, hold or split, and moves nothing.
+//! `/v1/dry-runs`: checks the request for a payment, hold, split or refund, and moves nothing.
 
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use utoipa::ToSchema;
 
 use super::holds::NewHold;
 use super::payments::{Headers, NewPayment};
+use super::refunds::NewRefund;
 use super::splits::NewSplit;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
@@ -129,6 +130,24 @@ pub async fn dry_run_split(
     let mut request = body.object::<NewSplit>()?;
     request.id.get_or_insert_with(new_payment_id);
     check(&caller, &request.prepare(&caller, key).await?).await
+}
+
+/// Check a refund without making it
+///
+/// It tells what policies say, and what their signers must approve. It does not check how much of the
+/// payment is left.
+#[utoipa::path(post, path = "/v1/dry-runs/refunds", tag = "payments", params(Headers), request_body = NewRefund, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted. `payer` is the merchant."),
+))]
+pub async fn dry_run_refund(
+    caller: Caller,
+    _: Query<Nothing>,
+    KeyHeader(key): KeyHeader,
+    body: JsonBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = NewRefund::read(&caller, &body)?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, key).await?.0).await
 }
 
 pub(super) async fn check(

@@ -42,6 +42,8 @@ const COLUMNS: [&str; 12] = [
     "capture_of",
     "leg_of",
 ];
+/// They follow the texts, so that those keep their places.
+const LAST_COLUMNS: [&str; 2] = ["fee_of", "seized_by"];
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -270,12 +272,13 @@ fn as_csv(payments: &[Payment]) -> Vec<u8> {
     let write = || -> csv::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let mut writer = csv::WriterBuilder::new().has_headers(false).from_writer(&mut bytes);
-        writer.write_record(COLUMNS.iter().chain(&texts::COLUMNS))?;
+        writer.write_record(COLUMNS.iter().chain(&texts::COLUMNS).chain(&LAST_COLUMNS))?;
         for it in payments {
             let (reference, links) =
                 (csv_cell(&it.reference), (it.refund_of, it.capture_of, it.leg_of));
             let what = (it.id, &it.time, it.status, it.kind, it.payer, it.payee);
-            writer.serialize((what, it.amount, it.currency, reference, links, text_cells(it)))?;
+            let last = (text_cells(it), it.fee_of, it.seized_by);
+            writer.serialize((what, it.amount, it.currency, reference, links, last))?;
         }
         writer.flush()?;
         drop(writer);

@@ -66,6 +66,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(first_uses::get_idempotency_key))
         .routes(routes!(dry_runs::dry_run))
         .routes(routes!(dry_runs::dry_run_split))
+        .routes(routes!(dry_runs::dry_run_refund))
         .routes(routes!(refunds::create_refund))
         .routes(routes!(status::list_refunds))
         .routes(routes!(splits::create_split))

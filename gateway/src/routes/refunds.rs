@@ -10,6 +10,7 @@ use tributary_database::texts::{Description, Metadata};
 use utoipa::ToSchema;
 
 use super::payments::{Headers, reference};
+use super::signers::PaymentSignatures;
 use crate::accounts::Account;
 use crate::caller::{Caller, not_its_merchant};
 use crate::catalogue::Code;
@@ -49,7 +50,8 @@ pub struct NewRefund {
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     document: Option<DocumentFingerprint>,
     #[schema(value_type = Option<String>, format = "uuid")]
-    id: Option<PaymentId>,
+    pub(super) id: Option<PaymentId>,
+    approval: Option<PaymentSignatures>,
 }
 
 /// Refund a payment
@@ -66,16 +68,7 @@ pub async fn create_refund(
     KeyHeader(key): KeyHeader,
     body: JsonBody,
 ) -> Result<Response, Problem> {
-    caller.refunding_merchant()?;
-    let request: NewRefund = body.object()?;
-    // A caller whose amount got lost on the way must not refund everything.
-    if request.amount.is_some() != request.currency.is_some() {
-        let rule =
-            "the field is missing: send `amount` and `currency`, or neither to refund the rest";
-        let field = if request.amount.is_some() { "currency" } else { "amount" };
-        return Err(Code::InvalidRequest.because(rule).at(field));
-    }
-    Ok(request.send(&caller, key).await?.submitted())
+    Ok(NewRefund::read(&caller, &body)?.send(&caller, key).await?.submitted())
 }
 
 impl Caller {
@@ -99,13 +92,32 @@ impl Caller {
             metadata: None,
             document: None,
             id: None,
+            approval: None,
         };
         Box::pin(request.send(self, Some(checked_text(key, "key")?))).await
     }
 }
 
 impl NewRefund {
-    async fn send(self, caller: &Caller, key: Option<Text>) -> Result<Payment, Problem> {
+    pub(super) fn read(caller: &Caller, body: &JsonBody) -> Result<Self, Problem> {
+        caller.refunding_merchant()?;
+        let request: Self = body.object()?;
+        // A caller whose amount got lost on the way must not refund everything.
+        if request.amount.is_some() != request.currency.is_some() {
+            let rule =
+                "the field is missing: send `amount` and `currency`, or neither to refund the rest";
+            let field = if request.amount.is_some() { "currency" } else { "amount" };
+            return Err(Code::InvalidRequest.because(rule).at(field));
+        }
+        Ok(request)
+    }
+
+    /// The refund, and the payment that it gives back.
+    pub(super) async fn prepare(
+        &self,
+        caller: &Caller,
+        key: Option<Text>,
+    ) -> Result<(Submission, Refundable), Problem> {
         let merchant = caller.refunding_merchant()?;
         let identity = Identity::new(self.id, key.clone())?;
         let found = self.find(caller, merchant).await?;
@@ -120,10 +132,19 @@ impl NewRefund {
         if self.reference.is_some() {
             refund = refund.with_reference(reference(self.reference.as_ref()));
         }
-        let other_legs = if merchant.is_none() { other_legs(caller, &found).await? } else { None };
         let refund = Submission::new(refund, caller.currency(found.payment.asset).await?, identity)
             .with_document(self.document)
-            .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref());
+            .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
+            .approved(self.approval.as_ref())?;
+        Ok((refund, found))
+    }
+
+    async fn send(self, caller: &Caller, key: Option<Text>) -> Result<Payment, Problem> {
+        let (refund, found) = self.prepare(caller, key).await?;
+        let other_legs = match caller.refunding_merchant()? {
+            None => other_legs(caller, &found).await?,
+            Some(_) => None,
+        };
         match refund.send(caller).await {
             Ok(refund) => Ok(Payment { other_legs, ..refund }),
             Err(mut problem)

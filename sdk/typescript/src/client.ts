@@ -93,6 +93,10 @@ export class Client {
     return this.#keyed(target("POST /v1/dry-runs/splits"), key, split);
   }
 
+  async dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun> {
+    return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
+  }
+
   async createCustomer(customer: m.NewCustomer): Promise<m.Opened> {
     return this.#send({ ...target("POST /v1/customers"), body: customer });
   }

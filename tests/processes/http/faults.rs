@@ -89,7 +89,7 @@ fn a_key_answers_the_first_outcome_after_23_hours_and_a_failover_but_not_after_2
         cluster.stop();
         cluster.environment = hours_later(hours).unwrap().into();
         cluster.start(&[]);
-        (Api::start(&cluster, &[]), cluster.pid(&cluster.leader(1).unwrap()).unwrap())
+        (Api::start(&cluster, &[]), cluster.pid(&cluster.elected(1)).unwrap())
     };
 
     let (api, leader) = restart(23);

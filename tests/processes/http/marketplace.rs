@@ -58,12 +58,8 @@ fn trade(cluster: &Cluster, postgres: Option<&Postgres>) {
         replace_oldest();
     });
     for chain in 1..=3 {
-        let mut leader = None;
-        crate::cluster::wait_until("a leader", WAIT, || {
-            leader = cluster.leader(chain);
-            leader.is_some()
-        });
-        shop.sell_during(1 + chain, || cluster.signal(&leader.unwrap(), Signal::SIGKILL));
+        let leader = cluster.elected(chain);
+        shop.sell_during(1 + chain, || cluster.signal(&leader, Signal::SIGKILL));
     }
     cluster.wait_ready();
     cluster.run(&["merchants", "--settled"]);

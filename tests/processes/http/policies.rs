@@ -45,6 +45,12 @@ pub fn signed(key: &SigningKey, hash: &str) -> Value {
     json!([{"key": key.public(), "signature": key.sign(&hash)}])
 }
 
+/// The field `approval` that this dry run asks for.
+fn approval(dry: &Reply) -> Value {
+    let signatures = signed(&approver(), &dry.field("approval_hash"));
+    json!({"expires_ms": dry.json["approval_expires_ms"], "signatures": signatures})
+}
+
 fn rule(name: &str) -> Value {
     json!({"policy": "wallet", "owner": "institution", "version": 1, "name": name})
 }
@@ -166,6 +172,8 @@ fn fees_show_once(api: &Api) -> String {
     for list in ["payments?customer=ann", "events?customer=ann"] {
         assert_eq!(api.get(&format!("/v1/{list}")).text.matches("\"fee_of\"").count(), 5, "{list}");
     }
+    let csv = api.get("/v1/payments?customer=ann&format=csv").text;
+    assert!(csv.contains(",fee_of,seized_by\n") && csv.contains(&format!(",{paid},\n")), "{csv}");
     paid
 }
 
@@ -176,9 +184,7 @@ fn an_approval_is_signed_like_a_joint_signature(api: &Api) {
     let dry = dry.is(200, &json!({"refusal": "approval_missing", "approvals": needed}));
     let missing = json!({"code": "approval_missing", "field": "approval", "rule": rule("large")});
     api.pay("large", &large).is(400, &missing);
-    let signatures = signed(&approver(), &dry.field("approval_hash"));
-    let approval = json!({"expires_ms": dry.json["approval_expires_ms"], "signatures": signatures});
-    let approved = with(large, &json!({"approval": approval}));
+    let approved = with(large, &json!({"approval": approval(&dry)}));
     api.pay("another key", &approved).is(400, &missing);
     api.post("/v1/dry-runs", "large", &approved).is(200, &json!({"refusal": null}));
     for replayed in [false, true] {
@@ -223,6 +229,13 @@ fn merchants_learn_nothing(api: &mut Api, cluster: &Cluster, ids: [&str; 3]) {
     let refund = api.post("/v1/refunds", "refund", &json!({"payment": ids[0]}));
     let refund = refund.is(400, &json!({"code": "approval_missing", "rule": null}));
     assert!(!refund.text.contains("wallet"), "{}", refund.text);
+    let mut refund = json!({"payment": ids[0]});
+    let dry = api.post("/v1/dry-runs/refunds", "refund", &refund).is(200, &json!({"rule": null}));
+    refund["approval"] = approval(&dry);
+    for replayed in [false, true] {
+        let refunded = json!({"amount": "600", "replayed": replayed});
+        api.post("/v1/refunds", "refund", &refund).is(201, &refunded);
+    }
     let merchant = api.browser();
     for id in ids {
         api.get(&format!("/v1/payments/{id}")).is(200, &json!({"rule": null, "fees": null}));

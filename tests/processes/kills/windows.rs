@@ -68,9 +68,7 @@ async fn every_window_equals_the_sum_of_its_rows_while_processes_die_and_slots_m
             );
         }
         let mut victims = cluster.processes(victims);
-        wait_until("the chain has a leader", LIMIT, || {
-            cluster.leader(chain).map(|it| victims.push(it)).is_some()
-        });
+        victims.push(cluster.elected(chain));
         agent.says(&format!("chain move --slots {slots} --rate 2000 --no-wait"), 0, &[]);
         for (number, request) in part.chunks(part.len().div_ceil(REQUESTS_PER_STEP)).enumerate() {
             let mut calls = JoinSet::new();

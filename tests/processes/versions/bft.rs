@@ -32,7 +32,7 @@ fn released_routers_relays_and_front_ends_pay_read_and_prove_under_bft() {
         cluster.wait_ready();
         pay_and_prove(&cluster, programs, total);
         // They must find the next proposer themselves.
-        let proposer = cluster.proposer(1);
+        let proposer = cluster.elected(1);
         cluster.signal(&proposer, Signal::SIGSTOP);
         pay_and_prove(&cluster, programs, total + 100);
         cluster.signal(&proposer, Signal::SIGCONT);
