@@ -89,6 +89,14 @@ impl ChainQuotas {
         Verdict::Refused(wait)
     }
 
+    /// Undoes the admission of a batch with this [`cost_to_give_back`], for which the node had no room.
+    /// Otherwise the load of others could spend an institution's quota.
+    pub fn give_back(&mut self, institution: InstitutionId, cost: usize) {
+        if let Some(buckets) = self.buckets.get_mut(&institution) {
+            buckets.admitted.give_back(cost);
+        }
+    }
+
     /// Counts a block that was made at `time`, with the receipts of its batches.
     ///
     /// A proposer needs no key for replays, forgeries and expired batches. So only outcomes that have
@@ -154,6 +162,12 @@ impl Buckets {
 #[must_use]
 pub fn cost_of(batch: &Batch) -> usize {
     (batch.operations.len() + batch.payments_and_legs()).max(1)
+}
+
+/// Nothing for a batch that the reserve may have paid.
+#[must_use]
+pub fn cost_to_give_back(batch: &Batch) -> usize {
+    if is_reserved(batch) { 0 } else { cost_of(batch) }
 }
 
 /// Whether there are operations, and all are ballots, orders of regulators or changes of quotas.

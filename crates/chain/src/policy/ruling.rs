@@ -53,18 +53,19 @@ impl Ruling {
         facts: &Facts<'_>,
         can_receive: &dyn Fn(AccountId) -> bool,
     ) -> Self {
-        let (mut ruling, mut fees) = Self::of_rules(policies, facts);
+        let is_due = |fee: &Fee| !fee.amount.is_zero() && can_receive(fee.merchant);
+        let (mut ruling, fees) = Self::of_rules(policies, facts);
+        let mut fees = fees.map(|it| it.filter(is_due));
         // Otherwise a small leg could choose the rate for the whole split.
         for leg in facts.legs.iter().filter(|_| facts.legs.len() > 1) {
             let (_, of_leg) = Self::of_rules(policies, &Facts { legs: from_ref(leg), ..*facts });
-            for (fee, other) in fees.iter_mut().zip(of_leg) {
+            for (fee, other) in fees.iter_mut().zip(of_leg.map(|it| it.filter(is_due))) {
                 if other.map(|it| it.amount) > fee.map(|it| it.amount) {
                     *fee = other;
                 }
             }
         }
-        let is_due = |fee: &Fee| !fee.amount.is_zero() && can_receive(fee.merchant);
-        ruling.fees = fees.into_iter().flatten().filter(is_due).collect();
+        ruling.fees = fees.into_iter().flatten().collect();
         if !ruling.fees.is_empty() && ruling.refusal.is_none() {
             // The lowest balance must remain after the fees too.
             let balance = facts.balance.checked_sub(ruling.fee_sum()).unwrap_or_default();

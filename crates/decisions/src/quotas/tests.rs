@@ -67,6 +67,18 @@ fn a_batch_above_the_burst_passes_at_the_time_that_its_refusal_names() {
 }
 
 #[test]
+fn a_batch_for_which_the_node_had_no_room_costs_nothing() {
+    let (mut quotas, large) = (validator(), batch(FLOODER, 1_000));
+    for _ in 0..3 {
+        assert_eq!(quotas.admit(&large, &[], ms(0)), Admitted);
+        quotas.give_back(FLOODER, cost_to_give_back(&large));
+    }
+    assert_eq!(quotas.admit(&large, &[], ms(0)), Admitted);
+    quotas.give_back(FLOODER, cost_to_give_back(&changes_of_quota(500)));
+    assert_eq!(quotas.admit(&large, &[], ms(0)), Refused(ms(8_000)));
+}
+
+#[test]
 fn payments_legs_and_operations_count() {
     let merchant = AccountId::issuer(FLOODER, AssetId::new(1), ChainId::new(1));
     let legs = vec![Leg { merchant, amount: Amount::new(1) }; 4];

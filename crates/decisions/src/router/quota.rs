@@ -45,9 +45,17 @@ impl Quota {
 
     /// Takes `payments`, even if the bucket is overdrawn already.
     pub fn overdraw(&mut self, payments: usize, now: Duration) {
+        self.full_at = self.full_at.max(now).saturating_add(self.time_of(payments));
+    }
+
+    /// Puts back `payments` that were taken.
+    pub fn give_back(&mut self, payments: usize) {
+        self.full_at = self.full_at.saturating_sub(self.time_of(payments));
+    }
+
+    fn time_of(&self, payments: usize) -> Duration {
         let payments = u32::try_from(payments).unwrap_or(u32::MAX);
-        let cost = Duration::from_secs(payments.into()) / self.payments_per_second;
-        self.full_at = self.full_at.max(now).saturating_add(cost);
+        Duration::from_secs(payments.into()) / self.payments_per_second
     }
 
     /// The time until the bucket is no longer overdrawn.

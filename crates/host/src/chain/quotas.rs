@@ -14,7 +14,7 @@ use tributary_replica::ExecutedBlock;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::wall_clock;
 use tributary_types::codec::decode_exact;
-use tributary_types::{Signature, millis};
+use tributary_types::{InstitutionId, Signature, millis};
 use tributary_wire::node::NodeError;
 
 use super::ledger_report::FULLEST_MAX;
@@ -57,6 +57,13 @@ impl SharedQuotas {
                 // Rounded up, so that the retry does not come too early.
                 Err(NodeError::Overloaded { retry_after_ms: millis(wait).saturating_add(1) })
             }
+        }
+    }
+
+    /// As [`ChainQuotas::give_back`].
+    pub fn give_back(&self, institution: InstitutionId, cost: usize) {
+        if self.has_any.load(Ordering::Relaxed) {
+            self.lock().give_back(institution, cost);
         }
     }
 

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 use tributary_chain::Batch;
+use tributary_decisions::quotas::cost_to_give_back;
 use tributary_transport::{FairLimit, Identity};
 use tributary_types::{AccountId, Encode as _, Hash, PublicKey};
 use tributary_wire::node::{EARLIER_BATCHES_MAX, NodeError, Submitted};
@@ -67,11 +68,21 @@ impl Admission {
         })?;
         let after = if let Turn::After(after) = &turn { &after[..] } else { &[] };
         chain.published.quotas.admit(&batch, after)?;
+        let (institution, cost) = (batch.institution, cost_to_give_back(&batch));
+        let give_back = |error: &NodeError| {
+            if matches!(error, NodeError::Overloaded { .. }) {
+                chain.published.quotas.give_back(institution, cost);
+            }
+        };
         let debited = debited_accounts(&batch);
-        let owners = if debited.is_empty() { Vec::new() } else { chain.owners(debited).await? };
+        let owners = if debited.is_empty() {
+            Vec::new()
+        } else {
+            chain.owners(debited).await.inspect_err(give_back)?
+        };
         let batch = self.verify(batch, owners).await?;
         let keyed = keyed_items(&batch);
-        let submitted = chain.submit(batch, turn, received).await?;
+        let submitted = chain.submit(batch, turn, received).await.inspect_err(give_back)?;
         let reused = self.duplicates.compare(chain, &submitted, &keyed).await?;
         Ok((submitted, reused))
     }

@@ -142,7 +142,7 @@ impl Chain {
     }
 
     /// Of the cluster's rules and of the institution's, the first with a fee counts. If the legs of a split have
-    /// different ones, the dearest of those does.
+    /// different ones, the dearest of those that can be paid does.
     fn fees_of(&mut self, legs: &[Payment], applying: &[&Bound], after: &After) -> Vec<Payment> {
         let (first, mut fees) = (legs[0], Vec::new());
         for is_of_cluster in [true, false] {
@@ -153,16 +153,18 @@ impl Chain {
                     _ => None,
                 })
             });
-            let rate = rates.min_by_key(|it| Reverse(fee_for(it, after.amount)));
+            let (payable, waived): (Vec<_>, Vec<_>) = rates.partition(|rate| {
+                let (proxy, sponsor) =
+                    (self.proxies.get(&rate.merchant), rate.merchant.institution());
+                proxy.is_some_and(|it| (it.asset, it.status) == (first.asset, AccountStatus::Open))
+                    && !self.governance.is_suspended(sponsor)
+                    && self.governance.successor_of(sponsor).is_none()
+            });
+            self.block.seen.extend(waived.first().map(|_| "policies: fee waived"));
+            let rate = payable.into_iter().min_by_key(|it| Reverse(fee_for(it, after.amount)));
             let Some(rate) = rate else { continue };
             let (credit, amount) = (rate.merchant, Amount::new(fee_for(&rate, sum_of(legs))));
-            let (proxy, sponsor) = (self.proxies.get(&credit), credit.institution());
-            if !proxy.is_some_and(|it| (it.asset, it.status) == (first.asset, AccountStatus::Open))
-                || self.governance.is_suspended(sponsor)
-                || self.governance.successor_of(sponsor).is_some()
-            {
-                self.block.seen.push("policies: fee waived");
-            } else if amount > Amount::ZERO {
+            if amount > Amount::ZERO {
                 let id = first.id.fee(u16::from(!fees.is_empty()));
                 let (kind, reference) = (PaymentKind::Payment, Reference::default());
                 fees.push(Payment { id, kind, credit, amount, reference, ..first });

@@ -150,3 +150,17 @@ fn a_small_leg_does_not_choose_the_fee_of_a_split() {
     assert_eq!(it.pay_with(it.ann, it.shop, 1, &terms(Purpose::Split(vec![leg]))).code, Committed);
     assert_eq!((it.has(it.ann), it.ann_pays(100), it.has(it.ann)), (475, Committed, 373));
 }
+
+#[test]
+fn a_small_leg_whose_fee_is_waived_does_not_waive_that_of_its_split() {
+    let mut it = Wallets::new();
+    let within = Conditions { between_institutions: Some(false), ..pounds() };
+    let unknown = it.world.merchant("unknown");
+    it.enact(of_cluster("fees"), vec![Rule { when: within, ..fee(it.shop, 1) }, fee(unknown, 20)]);
+    let leg = tributary_chain::terms::Leg { merchant: it.cafe, amount: amount(1) };
+    assert_eq!(
+        it.pay_with(it.ann, it.shop, 499, &terms(Purpose::Split(vec![leg]))).code,
+        Committed
+    );
+    assert_eq!(it.has(it.ann), 494);
+}
