@@ -156,6 +156,12 @@ pub struct Overrides {
     pub lean: bool,
 }
 
+impl Overrides {
+    fn needs_upgrades(&self) -> bool {
+        self.charter || self.clearing || self.policies || self.engine != Engine::Raft
+    }
+}
+
 impl Scenario {
     #[must_use]
     pub fn draw(seed: u64, given: &Overrides) -> Self {
@@ -173,9 +179,7 @@ impl Scenario {
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
-        let needs_upgrades =
-            given.charter || given.clearing || given.policies || given.engine != Engine::Raft;
-        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || needs_upgrades;
+        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || given.needs_upgrades();
         let may_vary = upgrades && !given.restores && !given.lean;
         let mut grows = root.fork("growth");
         let growth = given.growth.unwrap_or(grows.happens(GROWTH) && may_vary);
@@ -227,9 +231,8 @@ impl Scenario {
         };
         let scenario = if given.lean { scenario.into_lean(given) } else { scenario };
         let restores = given.restores && !growth && !sealing && !given.charter;
-        (if restores { scenario.with_restore() } else { scenario })
-            .with_engine(given)
-            .near_midnight()
+        let scenario = if restores { scenario.with_restore() } else { scenario };
+        scenario.with_engine(given).near_midnight()
     }
 
     /// The backup is early, because two branches of the run repeat all that comes before it.

@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 
 use tributary_sim::model::Difference;
-use tributary_types::OutcomeCode;
+use tributary_types::OutcomeCode::{
+    self, ApprovalMissing, FeeAboveMaximum, NoHeadroom, PolicyRefused,
+};
 
 use crate::model_workload::Workload;
 
@@ -26,8 +28,10 @@ fn ledgers_do_what_the_model_says() {
         }
     }
     let rare = OutcomeCode::ALL.iter().filter(|code| seen.get(code).is_none_or(|seen| *seen < 5));
-    // The whole cluster reaches the outcomes of terms and headroom: see `upgrades.rs` and `clearing.rs`.
-    let rare = rare.filter(|code| !code.is_of_terms() && **code != OutcomeCode::NoHeadroom);
+    // The whole cluster reaches the outcomes of terms, headroom and policies: see `upgrades.rs`, `clearing.rs`
+    // and `policies.rs`.
+    let elsewhere = [NoHeadroom, PolicyRefused, ApprovalMissing, FeeAboveMaximum];
+    let rare = rare.filter(|code| !code.is_of_terms() && !elsewhere.contains(code));
     // This outcome needs many accounts or messages. The next test reaches it.
     let rare: Vec<_> = rare.filter(|code| **code != OutcomeCode::LimitReached).collect();
     assert!(rare.is_empty(), "the workload hardly ever leads to {rare:?}: {seen:?}");
