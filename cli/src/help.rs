@@ -9,7 +9,6 @@ pub const GROUPS: [(&str, &[&str]); 12] = [
         &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
     ),
     ("Accounts", &["accounts", "merchants", "names"]),
-    ("Compliance", &["screen", "hits", "alerts"]),
     ("Audit", &["books", "records", "proofs", "evidence", "warehouse"]),
     (
         "Institutions and access",
@@ -17,8 +16,8 @@ pub const GROUPS: [(&str, &[&str]); 12] = [
     ),
     ("Beside the ledger", &["database", "index"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
-    ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),
-    ("Limits and orders", &["policy", "regulators", "orders", "quotas"]),
+    ("Change a cluster", &["chain", "validator", "placement", "operations", "rules", "quotas"]),
+    ("Compliance", &["policy", "regulators", "orders", "screen", "hits", "alerts"]),
     ("Settle between institutions", &["clearing", "reserves"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),
     ("Try and measure", &["demo", "sample", "loadtest"]),

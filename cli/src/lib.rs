@@ -49,7 +49,7 @@ mod top;
 mod warehouse;
 
 use std::io::{self, IsTerminal as _, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
@@ -189,15 +189,7 @@ async fn execute(
         UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
         UserCommand::Splits(it) => return pay::split::run(&root(), &it, format).await,
         UserCommand::Withdrawals(it) => return pay::withdrawal::run(&root(), &it, format).await,
-        UserCommand::Payments(PaymentsCommand::Show(it)) => {
-            return payment::run(&root(), &it, format).await;
-        }
-        UserCommand::Payments(PaymentsCommand::List(it)) => {
-            index::list::run(&root(), &it, format).await?
-        }
-        UserCommand::Payments(PaymentsCommand::Erase(it)) => {
-            commands::texts::erase(&root(), &it, format).await?
-        }
+        UserCommand::Payments(it) => return payments(&root(), it, format).await,
         UserCommand::Screen(it) => return compliance::screen::run(root, &it, format).await,
         UserCommand::Hits(it) => compliance::hits::run(&root(), it, format).await?,
         UserCommand::Alerts(it) => compliance::alerts::run(&root(), it, format).await?,
@@ -229,6 +221,15 @@ async fn execute(
         UserCommand::Demo { once, engine } => demo::run(once, engine).await?,
         UserCommand::Completions { shell } => print_completions(shell)?,
         UserCommand::Manual { directory, .. } => write_manual(directory)?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn payments(root: &Path, command: PaymentsCommand, format: Format) -> Result<ExitCode> {
+    match command {
+        PaymentsCommand::Show(it) => return payment::run(root, &it, format).await,
+        PaymentsCommand::List(it) => index::list::run(root, &it, format).await?,
+        PaymentsCommand::Erase(it) => commands::texts::erase(root, &it, format).await?,
     }
     Ok(ExitCode::SUCCESS)
 }

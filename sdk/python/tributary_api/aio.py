@@ -59,6 +59,9 @@ class AsyncClient(AsyncCalls):
     async def dry_run_split(self, key: str, split: m.NewSplit) -> m.DryRun:
         return await self._dry_run("POST /v1/dry-runs/splits", key, split)
 
+    async def dry_run_refund(self, key: str, refund: m.NewRefund) -> m.DryRun:
+        return await self._dry_run("POST /v1/dry-runs/refunds", key, refund)
+
     async def create_customer(self, customer: m.NewCustomer) -> m.Opened:
         return cast(m.Opened, await self._send(target("POST /v1/customers"), customer))
 

@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"])
+AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount"])
 
 AccountTexts = TypedDict("AccountTexts", {
     "description": NotRequired['str | None'],
@@ -14,6 +14,42 @@ AccountTexts = TypedDict("AccountTexts", {
 })
 
 AccountType: TypeAlias = 'Literal["customer", "merchant", "issuer"]'
+
+Alert = TypedDict("Alert", {
+    "account": 'str',
+    "blocked": 'bool',
+    "currency": 'str',
+    "cursor": 'str',
+    "decision": NotRequired['Decision'],
+    "id": 'str',
+    "limit_amount": NotRequired['int | None'],
+    "pattern": 'str',
+    "payment_count": 'int',
+    "payments": 'list[AlertPayment]',
+    "state": 'str',
+    "time": 'str',
+})
+
+AlertEvent = TypedDict("AlertEvent", {
+    "cursor": 'str',
+    "data": 'Alert',
+    "id": 'str',
+    "timestamp": 'str',
+    "type": 'str',
+})
+
+AlertList = TypedDict("AlertList", {
+    "data": 'list[Alert]',
+    "next": NotRequired['str | None'],
+})
+
+AlertPayment = TypedDict("AlertPayment", {
+    "amount": 'int',
+    "id": 'str',
+    "payee": 'str',
+    "payer": 'str',
+    "time": 'str',
+})
 
 AmountLimit = TypedDict("AmountLimit", {
     "amount": 'int',
@@ -164,6 +200,12 @@ CustomerUpdate = TypedDict("CustomerUpdate", {
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
+})
+
+Decision = TypedDict("Decision", {
+    "by": 'str',
+    "reason": 'str',
+    "time": 'str',
 })
 
 Delivery = TypedDict("Delivery", {
@@ -347,6 +389,15 @@ ListedCustomer = TypedDict("ListedCustomer", {
     "status": 'str',
 })
 
+ListedParty = TypedDict("ListedParty", {
+    "entry": 'int',
+    "kind": 'str',
+    "main_name": 'str',
+    "name": 'str',
+    "programs": 'str',
+    "remarks": 'str',
+})
+
 Merchant = TypedDict("Merchant", {
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -398,6 +449,11 @@ NeededApproval = TypedDict("NeededApproval", {
     "threshold": 'int',
 })
 
+NewAlertDecision = TypedDict("NewAlertDecision", {
+    "block": NotRequired['bool'],
+    "reason": 'str',
+})
+
 NewCapture = TypedDict("NewCapture", {
     "amount": 'int',
     "currency": 'str',
@@ -427,6 +483,11 @@ NewDocument = TypedDict("NewDocument", {
     "document": 'str',
     "needs": NotRequired['list[str]'],
     "subject": 'str',
+})
+
+NewHitDecision = TypedDict("NewHitDecision", {
+    "reason": 'str',
+    "state": 'str',
 })
 
 NewHold = TypedDict("NewHold", {
@@ -523,6 +584,7 @@ NewPolicyVersion = TypedDict("NewPolicyVersion", {
 
 NewRefund = TypedDict("NewRefund", {
     "amount": NotRequired['int'],
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": NotRequired['str | None'],
     "customer": NotRequired['str | None'],
     "description": NotRequired['str | None'],
@@ -578,6 +640,7 @@ NewVoid = TypedDict("NewVoid", {
 
 NewWebhook = TypedDict("NewWebhook", {
     "after": NotRequired['str | None'],
+    "alerts": NotRequired['bool'],
     "batch_size": NotRequired['int | None'],
     "chain": NotRequired['int | None'],
     "clearing": NotRequired['bool'],
@@ -905,6 +968,23 @@ SchemeList = TypedDict("SchemeList", {
     "data": 'list[Scheme]',
 })
 
+ScreeningHit = TypedDict("ScreeningHit", {
+    "customer": NotRequired['str | None'],
+    "decision": NotRequired['Decision'],
+    "found": 'str',
+    "id": 'str',
+    "listed": 'ListedParty',
+    "name": NotRequired['str | None'],
+    "score": 'int',
+    "source": 'str',
+    "state": 'str',
+})
+
+ScreeningHitList = TypedDict("ScreeningHitList", {
+    "data": 'list[ScreeningHit]',
+    "next": NotRequired['str | None'],
+})
+
 SignerKeys = TypedDict("SignerKeys", {
     "keys": 'list[str]',
     "reset_delay_ms": NotRequired['int | None'],
@@ -967,6 +1047,7 @@ TagChange = TypedDict("TagChange", {
 
 Webhook = TypedDict("Webhook", {
     "account": NotRequired['str | None'],
+    "alerts": NotRequired['bool | None'],
     "batch_size": NotRequired['int | None'],
     "chain": NotRequired['int | None'],
     "clearing": NotRequired['bool | None'],
@@ -1052,6 +1133,13 @@ Withdrawal = TypedDict("Withdrawal", {
 WithdrawalList = TypedDict("WithdrawalList", {
     "data": 'list[Withdrawal]',
     "next": NotRequired['str | None'],
+})
+
+ListAlertsQuery = TypedDict("ListAlertsQuery", {
+    "state": NotRequired['str'],
+    "after": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
 })
 
 ListApiKeysQuery = TypedDict("ListApiKeysQuery", {
@@ -1211,6 +1299,12 @@ ListRecordsQuery = TypedDict("ListRecordsQuery", {
     "cursor": NotRequired['int'],
 })
 
+ListScreeningHitsQuery = TypedDict("ListScreeningHitsQuery", {
+    "state": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+})
+
 GetSplitQuery = TypedDict("GetSplitQuery", {
     "customer": NotRequired['str'],
 })
@@ -1255,4 +1349,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

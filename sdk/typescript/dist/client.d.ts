@@ -27,6 +27,7 @@ export declare class Client {
     dryRun(key: string, payment: m.NewPayment): Promise<m.DryRun>;
     dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
     dryRunSplit(key: string, split: m.NewSplit): Promise<m.DryRun>;
+    dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun>;
     createCustomer(customer: m.NewCustomer): Promise<m.Opened>;
     getSigners(customer: string): Promise<m.CustomerSigners>;
     changeSigners(customer: string, order: m.NewSignersOrder): Promise<m.CustomerSigners>;

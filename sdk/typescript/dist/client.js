@@ -86,6 +86,9 @@ export class Client {
     async dryRunSplit(key, split) {
         return this.#keyed(target("POST /v1/dry-runs/splits"), key, split);
     }
+    async dryRunRefund(key, refund) {
+        return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
+    }
     async createCustomer(customer) {
         return this.#send({ ...target("POST /v1/customers"), body: customer });
     }

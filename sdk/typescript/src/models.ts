@@ -1,6 +1,6 @@
 // Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
 
-export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"]);
+export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount"]);
 
 export interface AccountTexts {
   description?: string | null;
@@ -12,6 +12,42 @@ export interface AccountTexts {
 }
 
 export type AccountType = "customer" | "merchant" | "issuer";
+
+export interface Alert {
+  account: string;
+  blocked: boolean;
+  currency: string;
+  cursor: string;
+  decision?: Decision;
+  id: string;
+  limit_amount?: bigint | null;
+  pattern: string;
+  payment_count: number;
+  payments: Array<AlertPayment>;
+  state: string;
+  time: string;
+}
+
+export interface AlertEvent {
+  cursor: string;
+  data: Alert;
+  id: string;
+  timestamp: string;
+  type: string;
+}
+
+export interface AlertList {
+  data: Array<Alert>;
+  next?: string | null;
+}
+
+export interface AlertPayment {
+  amount: bigint;
+  id: string;
+  payee: string;
+  payer: string;
+  time: string;
+}
 
 export interface AmountLimit {
   amount: bigint;
@@ -162,6 +198,12 @@ export interface CustomerUpdate {
   description?: string | null;
   display_name?: string | null;
   metadata?: Record<string, string> | null;
+}
+
+export interface Decision {
+  by: string;
+  reason: string;
+  time: string;
 }
 
 export interface Delivery {
@@ -345,6 +387,15 @@ export interface ListedCustomer {
   status: string;
 }
 
+export interface ListedParty {
+  entry: number;
+  kind: string;
+  main_name: string;
+  name: string;
+  programs: string;
+  remarks: string;
+}
+
 export interface Merchant {
   description?: string | null;
   display_name?: string | null;
@@ -396,6 +447,11 @@ export interface NeededApproval {
   threshold: number;
 }
 
+export interface NewAlertDecision {
+  block?: boolean;
+  reason: string;
+}
+
 export interface NewCapture {
   amount: bigint;
   currency: string;
@@ -425,6 +481,11 @@ export interface NewDocument {
   document: string;
   needs?: Array<string>;
   subject: string;
+}
+
+export interface NewHitDecision {
+  reason: string;
+  state: string;
 }
 
 export interface NewHold {
@@ -521,6 +582,7 @@ export interface NewPolicyVersion {
 
 export interface NewRefund {
   amount?: bigint;
+  approval?: PaymentSignatures | null;
   currency?: string | null;
   customer?: string | null;
   description?: string | null;
@@ -576,6 +638,7 @@ export interface NewVoid {
 
 export interface NewWebhook {
   after?: string | null;
+  alerts?: boolean;
   batch_size?: number | null;
   chain?: number | null;
   clearing?: boolean;
@@ -903,6 +966,23 @@ export interface SchemeList {
   data: Array<Scheme>;
 }
 
+export interface ScreeningHit {
+  customer?: string | null;
+  decision?: Decision;
+  found: string;
+  id: string;
+  listed: ListedParty;
+  name?: string | null;
+  score: number;
+  source: string;
+  state: string;
+}
+
+export interface ScreeningHitList {
+  data: Array<ScreeningHit>;
+  next?: string | null;
+}
+
 export interface SignerKeys {
   keys: Array<string>;
   reset_delay_ms?: number | null;
@@ -965,6 +1045,7 @@ export interface TagChange {
 
 export interface Webhook {
   account?: string | null;
+  alerts?: boolean | null;
   batch_size?: number | null;
   chain?: number | null;
   clearing?: boolean | null;
@@ -1050,6 +1131,13 @@ export interface Withdrawal {
 export interface WithdrawalList {
   data: Array<Withdrawal>;
   next?: string | null;
+}
+
+export interface ListAlertsQuery {
+  state?: string;
+  after?: string;
+  limit?: number;
+  cursor?: string;
 }
 
 export interface ListApiKeysQuery {
@@ -1209,6 +1297,12 @@ export interface ListRecordsQuery {
   cursor?: number;
 }
 
+export interface ListScreeningHitsQuery {
+  state?: string;
+  limit?: number;
+  cursor?: string;
+}
+
 export interface GetSplitQuery {
   customer?: string;
 }
@@ -1253,4 +1347,4 @@ export interface ReturnWithdrawalQuery {
   unsent?: boolean;
 }
 
-export type Route = "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
+export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
