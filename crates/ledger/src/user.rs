@@ -97,6 +97,7 @@ impl UserChain {
     }
 
     /// As [`UserChain::proxy_mut`], and marks the proxy as unsettled.
+    #[inline(always)]
     pub(crate) fn unsettled_mut(&mut self, number: u32, block: &Block) -> &mut Proxy {
         if !self.proxies.row(number).unsettled {
             self.unsettled.note(number);

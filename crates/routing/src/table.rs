@@ -171,6 +171,7 @@ impl RouteTable {
     }
 
     /// The chain of the user accounts in `slot`.
+    #[inline]
     #[must_use]
     pub fn chain_of(&self, slot: Slot) -> ChainId {
         owner(&self.user, slot)
@@ -280,6 +281,7 @@ fn check_cover(space: SlotSpace, ranges: &[SlotRange]) -> Result<(), RouteTableE
 }
 
 /// The owner of a slot in ranges that cover the whole space.
+#[inline]
 fn owner(ranges: &[SlotRange], slot: Slot) -> ChainId {
     ranges[ranges.partition_point(|range| range.last < slot)].chain
 }

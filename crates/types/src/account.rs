@@ -252,6 +252,7 @@ impl AccountId {
     }
 
     /// The institution that sponsors the account.
+    #[inline]
     #[must_use]
     pub const fn institution(self) -> InstitutionId {
         let bytes = self.0.to_be_bytes();

@@ -204,6 +204,7 @@ impl Conditions {
             && self.kinds.has(facts.legs[0].kind)
             && exceeds(&facts.balance, &self.balance_above)
             && self.balance_below.is_none_or(|least| facts.balance < least)
+            && (self.tags.is_empty() || !facts.tags.is_empty())
             && self.others_hold_for(facts)
     }
 
@@ -218,10 +219,10 @@ impl Conditions {
             self.between_institutions != Some(leg.debit.has_sponsor_of(leg.credit))
                 && lists(&self.payee_institutions, leg.credit)
         };
-        self.tags.iter().all(|tag| facts.tags.contains(tag))
+        facts.legs.iter().any(fits_payee)
             && self.asset.is_none_or(|asset| asset == first.asset)
             && self.amount_at_most.is_none_or(|most| facts.amount <= most)
-            && facts.legs.iter().any(fits_payee)
+            && self.tags.iter().all(|tag| facts.tags.contains(tag))
             && !self.without_tags.iter().any(|tag| facts.tags.contains(tag))
             && lists(&self.payer_institutions, first.debit)
     }

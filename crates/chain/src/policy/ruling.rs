@@ -35,7 +35,7 @@ pub struct Fee {
 
 impl Ruling {
     /// `policies` ascend by their ids. A fee is not taken if `can_receive` denies its merchant.
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn of(
         policies: &[ReleasedPolicy],
@@ -48,6 +48,7 @@ impl Ruling {
         }
     }
 
+    #[inline(never)]
     fn with_consequences(
         policies: &[ReleasedPolicy],
         facts: &Facts<'_>,
@@ -117,7 +118,7 @@ impl Ruling {
 }
 
 /// The short way, which most payments take. `None` if a rule applies.
-#[inline(never)]
+#[inline(always)]
 fn needs_totals_if_none_applies(policies: &[ReleasedPolicy], facts: &Facts<'_>) -> Option<bool> {
     let (account, asset, mut needs_totals) = (facts.account(), facts.legs[0].asset, false);
     for released in binding(policies, account.institution()) {

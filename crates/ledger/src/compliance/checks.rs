@@ -284,7 +284,12 @@ fn unproved_as_payout(payment: &Payment, is_proved: bool) -> Option<Payment> {
 
 #[inline]
 pub(super) fn sum_of(legs: &[Payment]) -> Amount {
-    Amount::new(legs.iter().fold(0, |sum: u128, leg| sum.saturating_add(leg.amount.get())))
+    match legs {
+        [only] => only.amount,
+        _ => {
+            Amount::new(legs.iter().fold(0, |sum: u128, leg| sum.saturating_add(leg.amount.get())))
+        }
+    }
 }
 
 #[inline]

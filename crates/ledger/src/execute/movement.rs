@@ -39,6 +39,7 @@ impl Movement {
     ///
     /// # Errors
     /// `amount_zero`, `same_account`, `kind_mismatch`.
+    #[inline(always)]
     pub(crate) fn of(payment: &Payment) -> Result<Self, Refusal> {
         use AccountClass::{Hf, Issuer, User};
         if payment.amount == Amount::ZERO {
@@ -69,6 +70,7 @@ impl UserMovement {
     ///
     /// # Errors
     /// `moved` with the version of the route table; `wrong_chain` for an issuer of another chain.
+    #[inline(always)]
     pub(crate) fn check_chain(self, payment: &Payment, rules: &Rules) -> Result<(), Refusal> {
         match self {
             Self::UserToProxy | Self::UserToUser => check_user_slot(payment.debit, rules),

@@ -113,15 +113,19 @@ impl<R: PartyRow> Table<R> {
     /// The row number of a debit account. `row_hint` is the probable one.
     #[inline(always)]
     pub(crate) fn debit_row(&self, id: AccountId, row_hint: Option<u32>) -> Result<u32, Refusal> {
-        let found = self.find_with_hint(id, row_hint).filter(|it| self.row(*it).is_party());
-        found.ok_or_else(|| OutcomeCode::UnknownDebitAccount.into())
+        match self.find_with_hint(id, row_hint) {
+            Some(number) if self.row(number).is_party() => Ok(number),
+            _ => Err(OutcomeCode::UnknownDebitAccount.into()),
+        }
     }
 
     /// The row number of a credit account. `row_hint` is the probable one.
     #[inline(always)]
     pub(crate) fn credit_row(&self, id: AccountId, row_hint: Option<u32>) -> Result<u32, Refusal> {
-        let found = self.find_with_hint(id, row_hint).filter(|it| self.row(*it).is_party());
-        found.ok_or_else(|| OutcomeCode::UnknownCreditAccount.into())
+        match self.find_with_hint(id, row_hint) {
+            Some(number) if self.row(number).is_party() => Ok(number),
+            _ => Err(OutcomeCode::UnknownCreditAccount.into()),
+        }
     }
 }
 

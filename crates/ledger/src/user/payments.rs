@@ -130,6 +130,7 @@ impl UserChain {
     }
 
     /// Moves money between users of this chain, or between a user and an issuer of this chain.
+    #[inline(never)]
     fn pay_between_accounts(
         &mut self,
         core: &mut Core,
