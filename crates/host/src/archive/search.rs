@@ -352,10 +352,11 @@ mod tests {
     #[test]
     fn a_transfer_from_another_chain_does_not_hide_the_leg_of_a_split() {
         use crate::archive::block::samples;
-        let id = PaymentId::of_bits(TimeMs::new(1_000), 1);
+        let split = PaymentId::of_bits(TimeMs::new(1_000), 1);
+        let id = split.leg(1);
         let leg = tributary_types::Receipt::refused(
             OutcomeCode::Committed,
-            tributary_types::Link::LegOf(id).to_detail(),
+            tributary_types::Link::LegOf(split).to_detail(),
         );
         let reader = samples::replica_with(&[
             samples::stored_block(1, 1_000, vec![], vec![samples::committed(id)]),
