@@ -53,12 +53,13 @@ pub async fn fetch(inbox: &Inbox, database: &Database) -> Result<()> {
 }
 
 pub(crate) async fn run(api: Arc<Api>) {
+    let failures = metrics::counter!("tributary_gateway_alert_failures_total");
+    failures.increment(0);
     let Some(inbox) = &api.alert_inbox else { return };
     let mut last_error = None;
     loop {
         let error = fetch(inbox, &api.database).await.err().map(|it| format!("{it:#}"));
-        metrics::counter!("tributary_gateway_alert_failures_total")
-            .increment(error.is_some().into());
+        failures.increment(error.is_some().into());
         match &error {
             _ if error == last_error => {}
             Some(error) => tracing::error!("no alerts are fetched: {error}"),

@@ -16,7 +16,8 @@ use crate::cluster::{scratch, text, wait_until};
 use crate::data::tests_folder;
 
 /// The metrics of roles and settings that the scraped cluster lacks.
-const HISTORY: [&str; 5] = [
+const HISTORY: [&str; 6] = [
+    "tributary_alerts_",
     "tributary_backup_",
     "tributary_member_",
     "tributary_observer_",
