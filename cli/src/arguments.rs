@@ -40,6 +40,7 @@ use crate::import::ImportArguments;
 use crate::index::IndexCommand;
 use crate::index::list::ListArguments;
 use crate::keys::KeysCommand;
+use crate::messages::MessagesCommand;
 use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
 use crate::orders::OrdersCommand;
@@ -260,6 +261,9 @@ pub enum UserCommand {
     /// Limit how many payments a second each institution may send.
     #[command(subcommand)]
     Quotas(QuotasCommand),
+    /// Send private messages to other institutions, and answer theirs.
+    #[command(subcommand)]
+    Messages(MessagesCommand),
     /// Adopt a charter, under which no member acts alone; show it, change it, and read its log.
     #[command(subcommand)]
     Charter(CharterCommand),

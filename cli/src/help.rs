@@ -18,7 +18,7 @@ pub const GROUPS: [(&str, &[&str]); 12] = [
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules", "quotas"]),
     ("Compliance", &["policy", "regulators", "orders", "screen", "hits", "alerts"]),
-    ("Settle between institutions", &["clearing", "reserves"]),
+    ("Between institutions", &["clearing", "reserves", "messages"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),
     ("Try and measure", &["demo", "sample", "loadtest"]),
     ("Shell", &["completions"]),

@@ -28,6 +28,7 @@ mod help;
 mod import;
 mod index;
 mod keys;
+mod messages;
 mod names;
 mod node;
 mod old_forms;
@@ -206,6 +207,7 @@ async fn execute(
         }
         UserCommand::Orders(it) => orders::run(&client().await?, &root(), it, format).await?,
         UserCommand::Quotas(it) => quotas::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Messages(it) => messages::run(&client().await?, it, format).await?,
         UserCommand::Propose(it) => propose(root(), &it, format).await?,
         UserCommand::Proposals { command } => voting::run(&root(), command, format).await?,
         UserCommand::Approve(it) => voting::approve(&root(), &it, format).await?,

@@ -10,15 +10,18 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tributary_chain::epoch::CertifiedBlock;
 use tributary_chain::merkle::MerklePath;
+use tributary_chain::signers::KeySignature;
 use tributary_chain::{Batch, Certificate, Header, Message, Operation};
 use tributary_replica::PeerMessage;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Decode, decode_exact, decode_shared};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, AccountName, BlockHeight, Encode, PaymentRecord, Position, Receipt,
+    AccountId, AccountName, BlockHeight, Encode, InstitutionId, PaymentRecord, Position, Receipt,
+    SigningKey,
 };
 use tributary_wire::blocks::{BlocksFrom, WantedRows};
+use tributary_wire::messages::{self, MessageReply, MessageRequest, SignedMessage};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::{
@@ -128,6 +131,15 @@ pub(crate) fn router_request(bytes: &[u8]) {
     one_value::<RouterRequest>(bytes);
 }
 
+fn message() -> SignedMessage {
+    let (name, bank) = ("a".parse().expect("a name"), InstitutionId::new(1));
+    let message =
+        messages::Message { id: name, from: bank, to: bank, topic: name, body: vec![1, 2] };
+    let key = SigningKey::from_seed([1; 32]);
+    let signature = key.sign(&message.signing_hash(&WORLD.genesis.hash()));
+    SignedMessage { message, signature: KeySignature { key: key.public(), signature } }
+}
+
 pub(crate) fn router_requests() -> Vec<Vec<u8>> {
     let batch = sample_batch();
     let operations: Vec<Operation> = WORLD
@@ -148,6 +160,10 @@ pub(crate) fn router_requests() -> Vec<Vec<u8>> {
         RouterRequest::Forward(Canonical((&batch).into())),
         RouterRequest::Cluster,
         RouterRequest::Engines,
+        RouterRequest::Message(Box::new(MessageRequest::Deliver {
+            message: message(),
+            wait_ms: 9,
+        })),
     ];
     requests.extend(queries().into_iter().map(|query| RouterRequest::Query { chain: ONE, query }));
     requests.iter().map(encode).collect()
@@ -186,6 +202,7 @@ pub(crate) fn router_replies() -> Vec<Vec<u8>> {
         RouterReply::Hello { cluster, routes: None },
         RouterReply::Outcomes(outcomes),
         RouterReply::Submitted(submitted()),
+        RouterReply::Message(Box::new(MessageReply::Received(vec![(message(), 9)]))),
         RouterReply::Cluster(
             answers().into_iter().take(2).map(|one| (ONE, 1, Some(one))).collect(),
         ),

@@ -8,6 +8,7 @@ use tokio::sync::{Semaphore, watch};
 use tributary_alerts::Inbox;
 use tributary_client::Client;
 use tributary_database::Database;
+use tributary_reports::InstitutionNames;
 use tributary_reports::NameBook;
 
 use crate::access::Access;
@@ -40,6 +41,8 @@ pub struct Api {
     pub(crate) chains: ChainWatch,
     pub(crate) has_schemes: AtomicBool,
     pub(crate) policies: PolicyWatch,
+    /// As the registry had them when a message last named an unknown one.
+    pub(crate) institutions: Mutex<InstitutionNames>,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
     pub name_book: NameBook,
     pub(crate) access: Access,
@@ -80,6 +83,7 @@ impl Api {
             chains: ChainWatch::default(),
             has_schemes: false.into(),
             policies: PolicyWatch::default(),
+            institutions: Mutex::new(InstitutionNames(Vec::new())),
             webhooks: settings
                 .webhooks
                 .as_ref()

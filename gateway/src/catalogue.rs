@@ -59,6 +59,7 @@ codes! {
     TooLarge "too_large" 413 NotAccepted "the body or batch is too large";
     NotJson "not_json" 415 NotAccepted "the body must be JSON";
     WrongState "wrong_state" 422 NotAccepted "its present state does not allow this";
+    NotDelivered "not_delivered" 424 NotAccepted "the message has not reached a program of its addressee";
     Overloaded "overloaded" 429 NotAccepted "there is no room for it now";
     Unavailable "unavailable" 503 Unknown "the cluster cannot be used now";
     NoAnswer "no_answer" 504 Unknown "the cluster did not answer in time";

@@ -19,6 +19,7 @@ pub mod clearing;
 pub mod compliance;
 pub mod index;
 pub mod limits;
+pub mod messages;
 pub mod money;
 pub mod onboarding;
 pub mod party_names;

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use utoipa::OpenApi;
 
 use crate::compliance::alerts::AlertEvent;
+use crate::messages::MessageEvent;
 use crate::problem::{self, Document};
 use crate::routes;
 
@@ -18,7 +19,7 @@ use crate::routes;
                        in minor units.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
-    components(schemas(Document, AlertEvent))
+    components(schemas(Document, AlertEvent, MessageEvent))
 )]
 pub struct Head;
 

@@ -57,6 +57,7 @@ impl ChainStarter {
                 }
             }
         }
+        self.handler.messages.iter().for_each(|it| it.follow(topology));
         self.links.retain(|name| topology.node(name).is_some());
         self.handler.admission.set_chain_count(topology.chains().len());
     }

@@ -21,7 +21,8 @@ use tributary_decisions::router::validation::{check_operations, check_payments, 
 use tributary_routing::RouteTable;
 use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
-use tributary_types::{ChainId, Hash, PaymentRecord, Position};
+use tributary_types::{ChainId, Hash, InstitutionId, PaymentRecord, Position};
+use tributary_wire::messages::{MessageError, MessageReply, MessageRequest};
 use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, encode, released};
@@ -30,6 +31,7 @@ use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::chains::Chains;
+use crate::messages::Messages;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::rights;
 use crate::routes::Routes;
@@ -46,6 +48,8 @@ pub struct FrontEndHandler {
     pub queues_per_chain: NonZero<u8>,
     pub admission: AdmissionControl,
     pub queues: watch::Receiver<Chains>,
+    /// `None` for an auditor's router, and if the settings allow no messages.
+    pub messages: Option<Messages>,
     pub metrics: RequestMetrics,
 }
 
@@ -55,6 +59,8 @@ enum DecodedRequest {
     /// Gets a single result. Boxed because it is rare and would make every request's future larger:
     /// see [`FrontEndHandler::request`].
     Whole(Box<WholeRequest>),
+    /// It can wait long, and has limits of its own.
+    Message(Box<MessageRequest>),
 }
 
 /// An admitted request. The error is for the whole request.
@@ -126,6 +132,7 @@ impl FrontEndHandler {
                     SplitRequest::operations(operations.0, routes, hf_chain, queues_per_chain)
                 }));
             }
+            RouterRequest::Message(request) => return Ok(DecodedRequest::Message(request)),
             RouterRequest::Hello => WholeRequest::Hello,
             RouterRequest::Forward(batch) => WholeRequest::Forward(batch.0),
             RouterRequest::Query { chain, query } => {
@@ -206,6 +213,21 @@ impl FrontEndHandler {
         }
     }
 
+    async fn carry_message(&self, peer: &Arc<Identity>, request: MessageRequest) -> RouterReply {
+        match (&self.messages, self.chain_queues(self.hf_chain)) {
+            (Some(messages), Ok(hf)) => messages.serve_front_end(peer, request, hf.chain()).await,
+            _ => carries_no_messages(),
+        }
+    }
+
+    /// Another router can only deliver a message.
+    async fn serve_router(&self, sender: InstitutionId, payload: &[u8]) -> RouterReply {
+        match (&self.messages, self.chain_queues(self.hf_chain)) {
+            (Some(messages), Ok(hf)) => messages.serve_router(sender, payload, hf.chain()).await,
+            _ => carries_no_messages(),
+        }
+    }
+
     /// Asks all replicas at once. The answers ascend by chain and validator.
     async fn ask_replicas<F>(
         &self,
@@ -242,10 +264,11 @@ impl FrontEndHandler {
 
 impl Handler for FrontEndHandler {
     /// Accepts front-ends of every institution. [`AdmissionControl::admit`] then refuses those of
-    /// another institution with a reason.
+    /// another institution with a reason. Routers connect to deliver messages.
     fn admit(&self, peer: &Identity) -> Result<(), String> {
         match peer.role {
             Role::Institution(_) | Role::Merchant(_) | Role::Auditor => Ok(()),
+            Role::Router(_) if self.messages.is_some() => Ok(()),
             Role::Node | Role::Relay | Role::Router(_) => {
                 metric::refusal("wrong_role", 1);
                 Err(format!("{peer} is not a front-end"))
@@ -276,6 +299,9 @@ impl Handler for FrontEndHandler {
     /// There is one such future for each payment under way, and together they exceed the
     /// processor's caches. So little is kept across an `await`, and rare paths are boxed.
     async fn request(self: Arc<Self>, peer: Arc<Identity>, payload: Bytes) -> EncodedReply {
+        if let Role::Router(sender) = peer.role {
+            return Ok(encode(&Box::pin(self.serve_router(sender, &payload)).await));
+        }
         let begin = Instant::now();
         let (permit, kind, decoded) = match self.receive(&peer, &payload) {
             Ok(admitted) => admitted,
@@ -289,6 +315,10 @@ impl Handler for FrontEndHandler {
             }
             Ok(DecodedRequest::Whole(request)) => {
                 Box::pin(self.answer(&peer, *request)).await.unwrap_or_else(error_reply)
+            }
+            Ok(DecodedRequest::Message(request)) => {
+                drop(permit);
+                return Ok(encode(&Box::pin(self.carry_message(&peer, *request)).await));
             }
             Err(error) => error_reply(error),
         };
@@ -304,6 +334,11 @@ impl Handler for FrontEndHandler {
     fn message(&self, _: &Identity, _: Bytes) -> Result<(), String> {
         Err("a router accepts requests only, no messages".to_owned())
     }
+}
+
+fn carries_no_messages() -> RouterReply {
+    let error = MessageError::Unreachable("the router carries no messages".to_owned());
+    RouterReply::Message(Box::new(MessageReply::Failed(error)))
 }
 
 /// Counts the error, and makes it the reply to the whole request.
@@ -334,5 +369,6 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         | RouterRequest::Engines
         | RouterRequest::SentBatch { .. } => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
+        RouterRequest::Message(_) => RequestKind::Message,
     }
 }

@@ -29,6 +29,8 @@
 //! [`process`] starts and connects all of it,
 //! [`settings`] configures it, [`metric`] lists its metrics.
 //!
+//! Apart from payments, [`messages`] carries messages between institutions.
+//!
 //! Guarantees:
 //!
 //! - The router retries a payment under the same id until the chain answers or a time limit passes.
@@ -65,6 +67,8 @@ pub mod part_outcomes;
 pub mod chains;
 pub mod leader;
 pub mod routes;
+
+pub mod messages;
 
 pub mod metric;
 pub mod process;

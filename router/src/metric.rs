@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use tributary_types::ChainId;
+use tributary_wire::messages::MessageError;
 use tributary_wire::router::RouterError;
 
 /// Every metric, with its meaning. `tributary_service` adds those of all processes.
@@ -14,6 +15,7 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_router_request_seconds", "From the arrival of a request to its reply."),
     ("tributary_router_refusals_total", "Requests and items that ended without an outcome."),
     ("tributary_router_denied_total", "Reads and writes without the right; revoked certificates."),
+    ("tributary_router_messages_total", "Messages to and from institutions, by direction and result."),
     ("tributary_router_items_per_batch", "Payments and operations in a batch."),
     ("tributary_router_batch_seconds", "From sending a batch to its outcomes, with all retries."),
     ("tributary_router_pipelined_batches_total", "Batches sent before the reply to the last one."),
@@ -53,10 +55,13 @@ pub enum RequestKind {
     /// The status of all replicas.
     Cluster,
     Clock,
+    /// Sends, fetches or answers messages between institutions. Its time is not measured.
+    Message,
 }
 
 /// Labels of [`RequestKind`], in the order of its variants.
-const KINDS: [&str; 7] = ["hello", "pay", "operate", "forward", "query", "cluster", "clock"];
+const KINDS: [&str; 8] =
+    ["hello", "pay", "operate", "forward", "query", "cluster", "clock", "message"];
 
 /// The metrics of requests. Their handles are looked up once, not for each request.
 #[derive(Debug)]
@@ -99,6 +104,21 @@ impl Default for RequestMetrics {
 /// `count` requests or items ended without an outcome, for the same reason.
 pub fn refusal(reason: &'static str, count: u64) {
     counter!("tributary_router_refusals_total", "reason" => reason).increment(count);
+}
+
+/// `direction` is `sent` or `received`.
+pub fn message(direction: &'static str, error: Option<&MessageError>) {
+    let result = match error {
+        None => "replied",
+        Some(MessageError::Invalid(_)) => "invalid",
+        Some(MessageError::Unreachable(_)) => "unreachable",
+        Some(MessageError::NoSubscriber) => "no_subscriber",
+        Some(MessageError::Overloaded { .. }) => "overloaded",
+        Some(MessageError::Failed) => "failed",
+        Some(MessageError::Unanswered) => "unanswered",
+    };
+    counter!("tributary_router_messages_total", "direction" => direction, "result" => result)
+        .increment(1);
 }
 
 pub fn quota(payments_per_second: u32) {

@@ -27,7 +27,7 @@ use crate::admission::AdmissionControl;
 use crate::batch_queue::Signer;
 use crate::chains::{ChainStarter, Chains};
 use crate::frontend::FrontEndHandler;
-
+use crate::messages::Messages;
 use crate::metric::RequestMetrics;
 use crate::routes::{self, Routes};
 use crate::settings::{ProofSettings, RouterLimits};
@@ -128,6 +128,7 @@ impl Router {
             queues_per_chain: limits.queues_per_chain,
             admission: AdmissionControl::new(role, &limits, topology.chains().len()),
             queues,
+            messages: signer.as_deref().and_then(|it| Messages::new(it, &endpoint, &limits)),
             metrics: RequestMetrics::new(),
         });
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
@@ -187,6 +188,7 @@ impl Router {
     /// Admits no further requests, waits for those under way, and closes all connections. The retry
     /// limits bound the wait.
     pub async fn stop(self) {
+        self.handler.messages.iter().for_each(Messages::stop);
         self.handler.admission.close().await;
         tokio::join!(self.listener.shutdown(), self.endpoint.close());
     }

@@ -30,6 +30,9 @@ use tributary_wire::router::REQUEST_PAYMENTS_MAX;
 /// Most batch queues of one chain.
 pub const QUEUES_PER_CHAIN_MAX: u8 = 16;
 
+/// Unless `limits.messages_per_second_max` is set.
+pub const MESSAGES_PER_SECOND_DEFAULT: u32 = 1_000;
+
 /// The file of a router, such as `/etc/tributary/router.toml`. An auditor's router has the
 /// auditor's certificate, and neither `institution` nor `signing_key`. It is not in the topology,
 /// so it needs `listen` and `http`.
@@ -121,6 +124,11 @@ pub struct RouterLimits {
     /// The payments per second that each front-end may send. If it is not set, there is no quota.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments_per_second_max: Option<u32>,
+    /// The messages per second that each front-end may send to other institutions, and that each institution
+    /// may send to this router. A message counts once more for every 8 KiB. The default is 1,000. With 0, the
+    /// router carries none, and takes no connections from other routers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages_per_second_max: Option<u32>,
 }
 
 impl Default for RouterLimits {
@@ -130,6 +138,7 @@ impl Default for RouterLimits {
             queue_payments_max: 16_384,
             queues_per_chain: NonZero::<u8>::MIN,
             payments_per_second_max: None,
+            messages_per_second_max: None,
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tributary_service::keys::{DeviceKey, Signer};
 use tributary_service::status::SignerStatus;
-use tributary_types::InstitutionId;
+use tributary_types::{InstitutionId, PublicKey};
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::RouterError;
 
@@ -37,15 +37,10 @@ impl KeyWatch {
     /// Never returns. While the HF chain does not answer, its last answer stays.
     pub async fn follow(self: Arc<Self>, hf_chain: Arc<ChainClient>) -> Infallible {
         let SignerStatus { institution, key, .. } = self.status();
-        let after = institution.get().checked_sub(1).map(InstitutionId::new);
         loop {
             let mut pause = CHECK_INTERVAL;
-            match hf_chain.read(Query::Institutions { after }).await.map(|answer| answer.value) {
-                Ok(AnswerValue::Institutions(page)) => {
-                    let own = page.iter().find(|entry| entry.id == institution);
-                    self.lock().is_registered = Some(own.is_some_and(|it| it.keys.contains(&key)));
-                }
-                Ok(_) => tracing::warn!("the HF chain gave another answer than its institutions"),
+            match read_keys(&hf_chain, institution).await {
+                Ok(keys) => self.lock().is_registered = Some(keys.contains(&key)),
                 Err(error) => {
                     tracing::debug!(%error, "the HF chain has not told the registered keys");
                     if matches!(error, RouterError::Refused(_) | RouterError::RefusedFor(_)) {
@@ -59,5 +54,22 @@ impl KeyWatch {
 
     fn lock(&self) -> MutexGuard<'_, SignerStatus> {
         self.status.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The keys that the registry has for an institution. An unknown one has none.
+pub async fn read_keys(
+    hf_chain: &ChainClient,
+    institution: InstitutionId,
+) -> Result<Vec<PublicKey>, RouterError> {
+    let after = institution.get().checked_sub(1).map(InstitutionId::new);
+    match hf_chain.read(Query::Institutions { after }).await?.value {
+        AnswerValue::Institutions(page) => {
+            let entry = page.into_iter().find(|entry| entry.id == institution);
+            Ok(entry.map(|it| it.keys).unwrap_or_default())
+        }
+        _ => Err(RouterError::OutcomeUnknown(
+            "the HF chain gave another answer than its institutions".to_owned(),
+        )),
     }
 }

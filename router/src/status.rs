@@ -9,6 +9,7 @@ use tributary_service::status::ProcessStatus;
 use tributary_transport::{Endpoint, FairLimit};
 
 use crate::frontend::FrontEndHandler;
+use crate::messages::Messages;
 use crate::signing_key::KeyWatch;
 
 pub struct StatusSources {
@@ -35,6 +36,7 @@ impl StatusSources {
         status.devices.extend(self.device());
         status.limits.push(Limit::CONNECTIONS.of(self.connections.fullest()));
         status.limits.extend(self.handler.admission.limits());
+        status.limits.extend(self.handler.messages.as_ref().map(Messages::limit));
         let chains = self.handler.queues.borrow().clone();
         for (chain, queues) in chains {
             status.limits.extend(queues.limits().map(|it| it.for_chain(chain)));

@@ -164,6 +164,24 @@ test("a batch repeats only undecided payments", async () => {
   await has(9_992n);
 });
 
+test("a webhook replies to a message", async () => {
+  const message = { to: "1", topic: "ts", text: "hello" };
+  await assert.rejects(api.sendMessage(message), /subscribes/);
+  const { url } = await serve((reply, { headers, body }) =>
+    reply.end(sdk.verifyMessageWebhook(secret!, headers, body).data.text!.toUpperCase()),
+  );
+  const { id, secret } = await api.createWebhook({ url, topics: ["ts"] });
+  let replied: sdk.RepliedMessage | undefined;
+  for (const deadline = Date.now() + 60_000; !replied; ) {
+    replied = await api.sendMessage(message).catch((error: unknown) => {
+      if (error instanceof sdk.NotAcceptedError && Date.now() < deadline) return undefined;
+      throw error;
+    });
+  }
+  await api.deleteWebhook(id);
+  assert.deepEqual([replied.reply.text, replied.message.id.length], ["HELLO", 32]);
+});
+
 test("holds, splits and refunds", async () => {
   const { name, currency, order, has } = await market("ts/holds");
   const other = await api.createMerchant({ name: "ts-other", currency });

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::process::Child;
 use std::time::Duration;
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tributary_client::{Client, ClientConfig};
 
 use crate::cluster::{Cluster, shown, wait_until};
@@ -35,6 +37,11 @@ impl<'a> Holder<'a> {
             cluster.run_raw(&["assets", "--cluster", shown(&self.folder)]).status.success()
         });
         self
+    }
+
+    pub fn signal_router(&self, signal: Signal) {
+        let pid = self.router.as_ref().expect("a router").id().try_into().expect("a pid");
+        kill(Pid::from_raw(pid), signal).expect("it is signalled");
     }
 
     /// As [`Cluster::says`].

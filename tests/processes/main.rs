@@ -31,6 +31,7 @@ mod kills;
 mod links;
 mod loadtest;
 mod member;
+mod messages;
 mod objects;
 mod observer;
 mod operations;

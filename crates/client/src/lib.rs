@@ -158,6 +158,7 @@ pub mod compliance;
 mod connect;
 mod documents;
 mod errors;
+pub mod messages;
 
 mod compat;
 

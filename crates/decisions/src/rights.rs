@@ -54,6 +54,7 @@ impl Reader {
             RouterRequest::Pay { .. }
             | RouterRequest::PayWithTerms { .. }
             | RouterRequest::Operate(_)
+            | RouterRequest::Message(_)
             | RouterRequest::Forward(_) => matches!(self, Self::Institution(_)),
         }
     }

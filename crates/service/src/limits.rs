@@ -117,6 +117,8 @@ limits! {
         "Check that the chain commits, or add a chain";
     ROUTER_QUOTA "router_quota": "payments per second from one front-end", "its further payments",
         "Raise `limits.payments_per_second_max`";
+    ROUTER_MESSAGES "router_messages": "messages of one sender that wait for replies",
+        "its further messages", "Check the program that should reply";
     GATEWAY_CONNECTIONS "gateway_connections": "HTTP connections", "new connections", FIND_CALLER;
     GATEWAY_HTTP2_REQUESTS "gateway_http2_requests": "HTTP/2 requests under way",
         "further ones without an API key", FIND_CALLER;

@@ -152,13 +152,14 @@ impl Dialler {
             return Err(reason.into());
         }
         let trust = &self.endpoint.trust;
-        // A front-end stores no list, so a removed CA could show it an old one.
-        if self.expected.role == RoleKind::Router && !peer.is_of_configured_ca(trust) {
+        // A front-end stores no list, so a removed CA could show it an old one. A router stores the list.
+        let is_front_end = self.expected.role == RoleKind::Router && self.takes_lists();
+        if is_front_end && !peer.is_of_configured_ca(trust) {
             let reason = format!("the front-end's ca.pem lacks the CA of {found}");
             connection.close(CloseCode::NotAdmitted.code(), reason.as_bytes());
             return Err(reason.into());
         }
-        let later = exchange::receive_first(trust, &connection).await;
+        let later = exchange::receive_first(trust, &connection, self.takes_lists()).await;
         let known = peer.check_listener(trust);
         if let Some(ConnectionError::ApplicationClosed(close)) = connection.close_reason()
             && close.error_code == CloseCode::Revoked.code()
@@ -177,6 +178,11 @@ impl Dialler {
         Ok((connection, found))
     }
 
+    /// A router takes none from another router, which may have kept one that a restore has lost.
+    fn takes_lists(&self) -> bool {
+        self.expected.role != RoleKind::Router || self.endpoint.role() != RoleKind::Router
+    }
+
     /// Starts a task that ends with the connection.
     fn exchange_revocations(
         &self,
@@ -185,10 +191,11 @@ impl Dialler {
         incoming: Option<exchange::Incoming>,
     ) {
         let Endpoint { trust, refusals, .. } = self.endpoint.clone();
+        let takes_lists = self.takes_lists();
         tokio::spawn(async move {
             let receiving = async {
                 let Some(incoming) = incoming else { return Ok(()) };
-                exchange::receive(&trust, incoming, true).await.inspect_err(|reason| {
+                exchange::receive(&trust, incoming, takes_lists).await.inspect_err(|reason| {
                     connection.close(CloseCode::Malformed.code(), reason.as_bytes());
                 })
             };

@@ -45,6 +45,7 @@ mod identity;
 pub mod limits;
 mod link;
 mod listener;
+pub mod messages;
 mod node_links;
 mod outage;
 mod outgoing;

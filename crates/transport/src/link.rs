@@ -143,6 +143,10 @@ impl Endpoint {
         PeerLink { name, address: wanted, session, ends, revoked, stats: Arc::clone(&self.stats) }
     }
 
+    pub(crate) fn role(&self) -> RoleKind {
+        self.credentials.read().unwrap_or_else(PoisonError::into_inner).identity().role.kind()
+    }
+
     /// Uses other credentials for handshakes from now on.
     pub fn replace_credentials(&self, credentials: &Credentials) {
         let mut current = self.credentials.write().unwrap_or_else(PoisonError::into_inner);
@@ -321,6 +325,16 @@ impl PeerLink {
     #[must_use]
     pub fn ends(&self) -> watch::Receiver<u64> {
         self.ends.clone()
+    }
+
+    /// It grows at least once in each [`KEEP_ALIVE_INTERVAL`](crate::limits::KEEP_ALIVE_INTERVAL) while the peer lives.
+    pub(crate) fn received_datagrams(&self) -> Option<u64> {
+        self.session.borrow().as_ref().map(|it| it.connection.stats().udp_rx.datagrams)
+    }
+
+    /// Whether there is a connection within [`CONNECT_WAIT`].
+    pub(crate) async fn wait_until_connected(&self) -> bool {
+        self.connected().await.is_ok()
     }
 
     /// Sends a request and waits for its reply. It waits for a connection at most [`CONNECT_WAIT`].

@@ -234,6 +234,10 @@ domains! {
     RegulatorOrder = "tributary 2026 regulator order v1",
     /// The regulator and id of an order.
     OrderName = "tributary 2026 order name v1",
+    /// A message from one institution to another. The sender signs this hash.
+    InstitutionMessage = "tributary 2026 institution message v1",
+    /// The reply to such a message. Its addressee signs this hash.
+    InstitutionReply = "tributary 2026 institution reply v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

@@ -2,7 +2,7 @@
 //!
 //! | connection | request | reply |
 //! | --- | --- | --- |
-//! | front-end → router | [`router::RouterRequest`] | [`router::RouterReply`] |
+//! | front-end → router, and router → router for [`messages`] | [`router::RouterRequest`] | [`router::RouterReply`] |
 //! | router, relay, node → node | [`node::NodeRequest`] | [`node::NodeReply`] |
 //! | node → node of the same chain | [`peer::PeerFrame`] | none |
 //!
@@ -15,6 +15,7 @@ pub mod blocks;
 pub mod canonical;
 mod growing_buffer;
 pub mod history;
+pub mod messages;
 pub mod node;
 mod outcomes;
 pub mod peer;

@@ -9,6 +9,7 @@ use tributary_ledger::proof::RoutesProof;
 use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, canonical};
 
 use crate::canonical::Canonical;
+use crate::messages::{MessageReply, MessageRequest};
 use crate::node::Submitted;
 use crate::outcomes;
 use crate::query::{Answer, EngineStatus, Query};
@@ -66,6 +67,7 @@ pub enum RouterRequest {
     },
     /// Asks every replica for the status of its engine.
     Engines,
+    Message(Box<MessageRequest>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,6 +96,7 @@ pub enum RouterReply {
     SentBatch(Option<SentBatch>),
     /// Chain, validator and status; `None` if it did not answer, or does not know the question.
     Engines(Vec<(ChainId, u16, Option<EngineStatus>)>),
+    Message(Box<MessageReply>),
 }
 
 /// What a router remembers of a batch.

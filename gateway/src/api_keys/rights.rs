@@ -28,6 +28,8 @@ pub enum Scope {
     Compliance,
     /// Reads and closes alerts.
     Alerts,
+    /// Sends messages to other institutions, and lets a webhook answer theirs.
+    Messages,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +92,7 @@ impl fmt::Display for Scope {
             Self::Accounts => "accounts",
             Self::Compliance => "compliance",
             Self::Alerts => "alerts",
+            Self::Messages => "messages",
         })
     }
 }
@@ -100,10 +103,17 @@ impl FromStr for Scope {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL
             .into_iter()
-            .chain([Self::Accounts, Self::Govern, Self::Settle, Self::Compliance, Self::Alerts])
+            .chain([
+                Self::Accounts,
+                Self::Govern,
+                Self::Settle,
+                Self::Compliance,
+                Self::Alerts,
+                Self::Messages,
+            ])
             .find(|scope| scope.to_string() == text);
         found.ok_or(
-            "the scopes are pay, refund, read, accounts, admin, govern, settle, compliance and alerts",
+            "the scopes are pay, refund, read, accounts, admin, govern, settle, compliance, alerts and messages",
         )
     }
 }

@@ -32,6 +32,7 @@ mod erasures;
 mod hits;
 mod keys;
 mod merchants;
+mod messages;
 mod records;
 mod registry;
 
@@ -99,6 +100,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .merge(clearing::described())
         .merge(hits::described())
         .merge(alerts::described())
+        .routes(routes!(messages::send_message))
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

@@ -23,6 +23,7 @@ pub enum WebhookStart {
     Clearing(Option<JournalCursor>),
     AlertsAfter(AlertCursor),
     AlertsFrom(Option<TimeMs>),
+    Messages,
 }
 
 impl WebhookStart {
@@ -45,6 +46,9 @@ impl WebhookStart {
                 Err(Code::InvalidRequest.because("give `after` or `from`, not both"))
             }
             (Source::Alerts, Some(Cursor::Alerts(it))) => Ok(Self::AlertsAfter(it)),
+            (Source::Messages, None) if from.is_none() => Ok(Self::Messages),
+            (Source::Messages, _) => Err(Code::InvalidRequest
+                .because("messages are not stored, so there is no earlier one to begin at")),
             _ => Err(Code::InvalidRequest
                 .because("payments and clearing each have their own cursors, and so have alerts")
                 .at("after")),
@@ -81,6 +85,10 @@ impl WebhookStart {
                 caller.require(Scope::Alerts)?;
                 AlertCursor(caller.api.database.alert_number_before(time).await?).to_string()
             }
+            Self::Messages => {
+                caller.require(Scope::Messages)?;
+                String::new()
+            }
         };
         Ok(Progress { cursor, ..Progress::default() })
     }
@@ -97,6 +105,7 @@ impl fmt::Display for WebhookStart {
             Self::AlertsAfter(start) => start.fmt(f),
             Self::AlertsFrom(Some(time)) => write!(f, "alerts from {}", time.get()),
             Self::AlertsFrom(None) => f.write_str("alerts now"),
+            Self::Messages => f.write_str("messages"),
         }
     }
 }

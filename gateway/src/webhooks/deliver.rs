@@ -14,7 +14,7 @@ use super::attempt::{asked_pause, attempt, pause};
 use super::batch::Payload;
 use super::claim::Claim;
 use super::model::{Definition, Delivery, Progress};
-use super::{ERROR_PAUSE, Webhooks, blocking};
+use super::{ERROR_PAUSE, Webhooks, blocking, messages};
 use crate::api::Api;
 use crate::feed::{Cursor, Feed, News};
 use crate::feed_cursor::FeedCursor;
@@ -84,6 +84,10 @@ impl Deliverer<'_> {
     /// Returns when the progress must be taken again.
     async fn run(mut self) -> Result<()> {
         let Some(webhook) = self.claim.confirm().await? else { return Ok(()) };
+        if let Some(topics) = webhook.topics.clone() {
+            let Self { api, webhooks, claim, progress, .. } = self;
+            return messages::answer(api, webhooks, claim, (webhook, &topics), progress).await;
+        }
         let (mut feed, api) = (webhook.feed(&self.progress.cursor)?, self.api);
         // An earlier gateway may have been asked for a pause.
         while self.wait(asked_pause(&self.progress, wall_clock())).await? {

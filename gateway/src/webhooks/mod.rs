@@ -1,7 +1,8 @@
 //! Webhooks, by Standard Webhooks 1.0.
 //!
 //! All gateways answer requests from one `store`. The gateway that has a webhook's `claim` sends its
-//! events in order (`deliver`, `batch`, `attempt`), to addresses that are allowed (`sender`).
+//! events in order (`deliver`, `batch`, `attempt`), to addresses that are allowed (`sender`). A webhook with
+//! topics answers `messages` instead.
 //!
 //! With PostgreSQL, the store is the database, and `take_over` brings files into it. Machines cannot
 //! share SQLite, and release 0.2 cannot read it. So with SQLite the store is a `directory`, and the
@@ -21,6 +22,7 @@ pub(crate) mod attempt;
 pub(crate) mod batch;
 mod claim;
 mod deliver;
+mod messages;
 pub(crate) mod selection;
 pub(crate) mod sender;
 
@@ -51,6 +53,8 @@ use crate::settings::WebhookSettings;
 
 /// Test events under way. Each takes a thread.
 const TESTS_MAX: usize = 16;
+/// Messages under way to all webhooks. Each takes a thread.
+const MESSAGES_MAX: usize = 128;
 /// How often the files are copied or taken over.
 const COPY_INTERVAL: Duration = Duration::from_secs(2);
 /// After the store or the cluster has failed.
@@ -64,6 +68,7 @@ pub(crate) struct Webhooks {
     pub store: Store,
     pub sender: Arc<Sender>,
     pub tests: Arc<Semaphore>,
+    messages: Arc<Semaphore>,
     directory: PathBuf,
     /// The name of this process in leases.
     holder: String,
@@ -86,6 +91,7 @@ impl Webhooks {
             store,
             sender: Sender::new(settings.allow.clone()).into(),
             tests: Semaphore::new(TESTS_MAX).into(),
+            messages: Semaphore::new(MESSAGES_MAX).into(),
             directory,
             holder: format!("{:032x}", rand::random::<u128>()),
             count: AtomicUsize::new(0),

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{from_str, to_string};
+use tributary_client::messages::Topic;
 use tributary_client::{EventFilter, TimeMs};
 use tributary_database::webhooks::WebhookRow;
 use utoipa::ToSchema;
@@ -39,6 +40,9 @@ pub struct Definition {
     /// It gets the alerts, and no other events.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub alerts: bool,
+    /// It answers the messages with these topics, and gets no events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topics: Option<Vec<Topic>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub types: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,6 +60,7 @@ pub enum Source {
     Payments,
     Clearing,
     Alerts,
+    Messages,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,18 +129,19 @@ pub fn is_id(text: &str) -> bool {
 }
 
 impl Source {
-    pub const fn of(clearing: bool, alerts: bool) -> Self {
-        match (clearing, alerts) {
-            (_, true) => Self::Alerts,
-            (true, false) => Self::Clearing,
-            (false, false) => Self::Payments,
+    pub const fn of(clearing: bool, alerts: bool, has_topics: bool) -> Self {
+        match (clearing, alerts, has_topics) {
+            (_, _, true) => Self::Messages,
+            (_, true, false) => Self::Alerts,
+            (true, false, false) => Self::Clearing,
+            (false, false, false) => Self::Payments,
         }
     }
 }
 
 impl Definition {
     pub const fn source(&self) -> Source {
-        Source::of(self.clearing, self.alerts)
+        Source::of(self.clearing, self.alerts, self.topics.is_some())
     }
 
     /// Whether a gateway of release 0.2 would deliver it wrongly.

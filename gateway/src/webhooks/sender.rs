@@ -3,22 +3,23 @@
 //! Every connection goes to the addresses that were just checked, so a name cannot lead elsewhere
 //! between the check and its use. No redirect is followed, and no proxy is used.
 
-use std::io;
+use std::io::{self, Read as _};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use axum::http::Uri;
+use axum::http::{Response, Uri};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use ipnet::IpNet;
 use ring::hmac;
+use tributary_client::messages::BODY_BYTES_MAX;
 use tributary_client::wall_clock;
 use ureq::config::Config;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
 use ureq::unversioned::transport::time::Duration as Wait;
 use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
-use ureq::{Agent, Error, Timeout};
+use ureq::{Agent, Body, Error, Timeout};
 
 use super::addresses::is_allowed;
 use crate::headers::retry_after;
@@ -88,18 +89,45 @@ impl Sender {
         id: &str,
         body: &str,
     ) -> Result<Reply, &'static str> {
+        let mut reply = self.send(url, secrets, id, body)?;
+        // Only a connection whose reply was read is used again. The status counts either way.
+        _ = reply.body_mut().with_config().limit(WEBHOOK_REPLY_BYTES_MAX).read_to_vec();
+        let retry_after = retry_after(reply.headers(), SystemTime::now());
+        Ok(Reply { status: reply.status().as_u16(), retry_after })
+    }
+
+    /// As [`Sender::post`], but returns the status and the body of the reply.
+    pub fn ask(
+        &self,
+        url: &str,
+        secrets: &[&str],
+        id: &str,
+        body: &str,
+    ) -> Result<(u16, Vec<u8>), &'static str> {
+        let (head, body) = self.send(url, secrets, id, body)?.into_parts();
+        let mut read = Vec::new();
+        let mut limited = body.into_reader().take(BODY_BYTES_MAX as u64 + 1);
+        limited.read_to_end(&mut read).map_err(|error| reason(error.into()))?;
+        if read.len() > BODY_BYTES_MAX {
+            return Err("the reply has more than 1 MiB");
+        }
+        Ok((head.status.as_u16(), read))
+    }
+
+    fn send(
+        &self,
+        url: &str,
+        secrets: &[&str],
+        id: &str,
+        body: &str,
+    ) -> Result<Response<Body>, &'static str> {
         let seconds = (wall_clock().get() / 1_000).to_string();
         let signatures: Option<Vec<_>> =
             secrets.iter().map(|secret| signature(secret, id, &seconds, body)).collect();
         let signature = signatures.ok_or("the secret is damaged")?.join(" ");
         let request = self.agent.post(url).content_type("application/json");
         let request = request.header("webhook-id", id).header("webhook-timestamp", seconds);
-        let mut reply =
-            request.header("webhook-signature", signature).send(body).map_err(reason)?;
-        // Only a connection whose reply was read is used again. The status counts either way.
-        _ = reply.body_mut().with_config().limit(WEBHOOK_REPLY_BYTES_MAX).read_to_vec();
-        let retry_after = retry_after(reply.headers(), SystemTime::now());
-        Ok(Reply { status: reply.status().as_u16(), retry_after })
+        request.header("webhook-signature", signature).send(body).map_err(reason)
     }
 }
 

@@ -35,7 +35,8 @@ async fn a_front_end_of_another_institution_is_refused_with_a_reason() {
 
 #[tokio::test]
 async fn peers_that_are_not_front_ends_cannot_connect() {
-    let cluster = Cluster::start(RouterLimits::default()).await;
+    let limits = RouterLimits { messages_per_second_max: Some(0), ..RouterLimits::default() };
+    let cluster = Cluster::start(limits).await;
     for role in [Role::Relay, Role::Node, Role::Router(INSTITUTION)] {
         let answer = cluster.peer(role, "other").link.request(encode(&RouterRequest::Hello)).await;
         let refused = matches!(answer, Err(RequestError::NotConnected(_) | RequestError::Lost(_)));

@@ -3,7 +3,13 @@
 from .client import Client
 from .documents import fingerprint, new_salt
 from .errors import NotAcceptedError, PendingError, RefusedError, TributaryError, UnknownError
-from .webhooks import SignatureError, verify_clearing_webhook, verify_webhook, verify_webhook_batch
+from .webhooks import (
+    SignatureError,
+    verify_clearing_webhook,
+    verify_message_webhook,
+    verify_webhook,
+    verify_webhook_batch,
+)
 
 __all__ = [
     "Client",
@@ -16,6 +22,7 @@ __all__ = [
     "fingerprint",
     "new_salt",
     "verify_clearing_webhook",
+    "verify_message_webhook",
     "verify_webhook",
     "verify_webhook_batch",
 ]

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from typing import Any, Literal, cast
+from uuid import uuid4
 
 from . import models as m
 from ._batch import Batch
@@ -61,6 +62,11 @@ class Client(Calls):
 
     def dry_run_refund(self, key: str, refund: m.NewRefund) -> m.DryRun:
         return self._dry_run("POST /v1/dry-runs/refunds", key, refund)
+
+    def send_message(self, message: m.NewMessage) -> m.RepliedMessage:
+        """The reply can be a refusal. Without an `id`, the message gets a new one."""
+        body = {**message, "id": message.get("id") or uuid4().hex}
+        return cast(m.RepliedMessage, self._send(target("POST /v1/messages"), body))
 
     def create_customer(self, customer: m.NewCustomer) -> m.Opened:
         return cast(m.Opened, self._send(target("POST /v1/customers"), customer))

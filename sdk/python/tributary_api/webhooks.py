@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Any, Protocol, cast
 
 from ._transport import decode
-from .models import ClearingEvent, Event
+from .models import ClearingEvent, Event, MessageEvent
 
 
 class Headers(Protocol):
@@ -49,6 +49,14 @@ def verify_clearing_webhook(
     """As `verify_webhook`, for a webhook that was created with `clearing`."""
     event = verify_webhook(secret, headers, body, tolerance_seconds=tolerance_seconds)
     return cast(ClearingEvent, event)
+
+
+def verify_message_webhook(
+    secret: str, headers: Headers, body: bytes, *, tolerance_seconds: float = 300
+) -> MessageEvent:
+    """As `verify_webhook`, for a webhook with `topics`. The body of your response is the reply."""
+    event = verify_webhook(secret, headers, body, tolerance_seconds=tolerance_seconds)
+    return cast(MessageEvent, event)
 
 
 def verify_webhook_batch(

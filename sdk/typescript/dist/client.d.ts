@@ -28,6 +28,8 @@ export declare class Client {
     dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
     dryRunSplit(key: string, split: m.NewSplit): Promise<m.DryRun>;
     dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun>;
+    /** Resolves to the reply, which can be a refusal. Without an `id`, the message gets a new one. */
+    sendMessage(message: m.NewMessage): Promise<m.RepliedMessage>;
     createCustomer(customer: m.NewCustomer): Promise<m.Opened>;
     getSigners(customer: string): Promise<m.CustomerSigners>;
     changeSigners(customer: string, order: m.NewSignersOrder): Promise<m.CustomerSigners>;

@@ -1,4 +1,5 @@
 // One method for each request.
+import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorOf, NotAcceptedError, PendingError, TributaryError, UnknownError } from "./errors.js";
 import { Call, checkedKey, decode, isUndecided, target, UndecidedError } from "./transport.js";
@@ -88,6 +89,11 @@ export class Client {
     }
     async dryRunRefund(key, refund) {
         return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
+    }
+    /** Resolves to the reply, which can be a refusal. Without an `id`, the message gets a new one. */
+    async sendMessage(message) {
+        const id = message.id ?? randomBytes(16).toString("hex");
+        return this.#send({ ...target("POST /v1/messages"), body: { ...message, id } });
     }
     async createCustomer(customer) {
         return this.#send({ ...target("POST /v1/customers"), body: customer });

@@ -1,4 +1,4 @@
-import type { ClearingEvent, Event } from "./models.js";
+import type { ClearingEvent, Event, MessageEvent } from "./models.js";
 /** The delivery is not from the gateway, was changed, or is too old. */
 export declare class SignatureError extends Error {
     name: string;
@@ -12,5 +12,7 @@ export declare function verifyWebhook(secret: string, headers: Headers | Record<
 }): Event;
 /** As `verifyWebhook`, for a webhook that was created with `clearing`. */
 export declare function verifyClearingWebhook(...delivery: Parameters<typeof verifyWebhook>): ClearingEvent;
+/** As `verifyWebhook`, for a webhook with `topics`. The body of your response is the reply. */
+export declare function verifyMessageWebhook(...delivery: Parameters<typeof verifyWebhook>): MessageEvent;
 /** As `verifyWebhook`, for a webhook with a `batch_size`. The events are in order. */
 export declare function verifyWebhookBatch(...delivery: Parameters<typeof verifyWebhook>): Event[];

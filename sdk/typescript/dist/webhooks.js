@@ -34,6 +34,10 @@ export function verifyWebhook(secret, headers, body, { toleranceSeconds = 300 } 
 export function verifyClearingWebhook(...delivery) {
     return verifyWebhook(...delivery);
 }
+/** As `verifyWebhook`, for a webhook with `topics`. The body of your response is the reply. */
+export function verifyMessageWebhook(...delivery) {
+    return verifyWebhook(...delivery);
+}
 /** As `verifyWebhook`, for a webhook with a `batch_size`. The events are in order. */
 export function verifyWebhookBatch(...delivery) {
     const verified = verifyWebhook(...delivery);

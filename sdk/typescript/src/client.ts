@@ -1,5 +1,6 @@
 // One method for each request.
 
+import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { errorOf, NotAcceptedError, PendingError, TributaryError, UnknownError } from "./errors.js";
@@ -95,6 +96,12 @@ export class Client {
 
   async dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun> {
     return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
+  }
+
+  /** Resolves to the reply, which can be a refusal. Without an `id`, the message gets a new one. */
+  async sendMessage(message: m.NewMessage): Promise<m.RepliedMessage> {
+    const id = message.id ?? randomBytes(16).toString("hex");
+    return this.#send({ ...target("POST /v1/messages"), body: { ...message, id } });
   }
 
   async createCustomer(customer: m.NewCustomer): Promise<m.Opened> {

@@ -2,7 +2,7 @@
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 
-import type { ClearingEvent, Event } from "./models.js";
+import type { ClearingEvent, Event, MessageEvent } from "./models.js";
 import { decode } from "./transport.js";
 
 /** The delivery is not from the gateway, was changed, or is too old. */
@@ -43,6 +43,11 @@ export function verifyWebhook(
 /** As `verifyWebhook`, for a webhook that was created with `clearing`. */
 export function verifyClearingWebhook(...delivery: Parameters<typeof verifyWebhook>): ClearingEvent {
   return verifyWebhook(...delivery);
+}
+
+/** As `verifyWebhook`, for a webhook with `topics`. The body of your response is the reply. */
+export function verifyMessageWebhook(...delivery: Parameters<typeof verifyWebhook>): MessageEvent {
+  return verifyWebhook(...delivery) as unknown as MessageEvent;
 }
 
 /** As `verifyWebhook`, for a webhook with a `batch_size`. The events are in order. */

@@ -180,6 +180,11 @@ async fn three_cas_each_try_the_roles_of_the_others() {
         }
     }
     assert_refused(reach(&cluster, &cas[0].issue("relay/stray"), "bravo-hf-2"), "to no member");
+    // For its messages, a router reaches that of another CA once a node has told it the list.
+    let router = cas[1].issue("router/2/bravo-router");
+    for process in ["bravo-hf-2", "alpha-router"] {
+        reach(&cluster, &router, process).expect(process);
+    }
     no_ca_lets_a_listener_pose_as_another_members(&cluster, &cas);
     a_ca_revokes_only_its_own(&cluster, &members, &cas);
     resolutions_name_auditors_and_new_members(&cluster, &members, &cas[0]);

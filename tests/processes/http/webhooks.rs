@@ -1,6 +1,7 @@
 //! Webhooks to a receiver of the test's own, on loopback.
 
 mod database;
+mod messages;
 mod options;
 mod restore;
 mod shared;
@@ -31,6 +32,8 @@ struct Seen {
     replies: VecDeque<u16>,
     /// The value of this header in all replies.
     retry_after: Option<String>,
+    /// Of all replies.
+    body: String,
     paths: Vec<String>,
     taken: Vec<Value>,
     /// Of the last request: the signed text, and its signatures.
@@ -75,10 +78,11 @@ fn answer(mut stream: &TcpStream, seen: &Mutex<Seen>) -> Option<()> {
     seen.signed = (signed, headers["webhook-signature"].to_owned());
     seen.paths.push(head[0].clone());
     seen.taken.extend((status == 200).then_some(event));
-    let headers = "location: /elsewhere\r\ncontent-length: 0\r\nconnection: close";
+    let (body, length) = (&seen.body, seen.body.len());
+    let headers = format!("location: /elsewhere\r\ncontent-length: {length}\r\nconnection: close");
     let pause =
         seen.retry_after.as_ref().map_or_else(String::new, |it| format!("Retry-After: {it}\r\n"));
-    write!(stream, "HTTP/1.1 {status} X\r\n{pause}{headers}\r\n\r\n").ok()
+    write!(stream, "HTTP/1.1 {status} X\r\n{pause}{headers}\r\n\r\n{body}").ok()
 }
 
 fn amounts(events: &[Value]) -> Vec<u64> {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
+use tributary_transport::messages::RouterLinks;
 use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
 use tributary_types::millis;
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
@@ -36,6 +37,8 @@ pub(crate) struct Routers {
     all: Vec<Router>,
     /// Index of the router in use.
     current: AtomicUsize,
+    /// The same links. Messages have an order of their own, so that their failures do not move payments.
+    pub(crate) for_messages: RouterLinks,
     /// They end when this is dropped.
     _lookups: JoinSet<()>,
 }
@@ -84,7 +87,8 @@ impl Routers {
             lookups.spawn(named.clone().follow(link.clone(), failure));
             all.push(Router { link, age: RouterAge::default(), lookup_failure: Some(failed) });
         }
-        Ok(Self { endpoint, all, current: AtomicUsize::new(0), _lookups: lookups })
+        let for_messages = RouterLinks::new(all.iter().map(|it| it.link.clone()).collect());
+        Ok(Self { endpoint, all, for_messages, current: AtomicUsize::new(0), _lookups: lookups })
     }
 
     pub(crate) const fn count(&self) -> usize {

@@ -67,6 +67,7 @@ impl Server {
             RouterRequest::Pay { .. }
             | RouterRequest::PayWithTerms { .. }
             | RouterRequest::Operate(_)
+            | RouterRequest::Message(_)
             | RouterRequest::Forward(_) => {
                 return Err(RouterError::RefusedFor(RefusalCause::Denied(ONLY_READS.to_owned())));
             }

@@ -92,14 +92,17 @@ pub(crate) async fn serve_announcer(trust: &Trust, connection: &Connection) -> R
 pub(crate) async fn receive_first(
     trust: &Trust,
     connection: &Connection,
+    takes_lists: bool,
 ) -> Result<Option<Incoming>, String> {
     if !is_supported(connection) {
         return Ok(None);
     }
     let mut incoming = Incoming::from(accept(connection).await?);
     let take = |proof: &Bytes| {
-        incoming.last_proof.send_replace(Some(proof.clone()));
-        offer_if_valid(trust, proof);
+        if takes_lists {
+            incoming.last_proof.send_replace(Some(proof.clone()));
+            offer_if_valid(trust, proof);
+        }
         Ok(())
     };
     loop {

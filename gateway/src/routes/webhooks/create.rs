@@ -3,7 +3,8 @@
 use axum::Json;
 use axum::http::StatusCode;
 use serde::Deserialize;
-use tributary_client::{ChainId, wall_clock};
+use tributary_client::messages::{TOPICS_MAX, Topic};
+use tributary_client::{ChainId, EventFilter, wall_clock};
 use utoipa::ToSchema;
 
 use super::shown::Webhook;
@@ -42,6 +43,10 @@ pub struct NewWebhook {
     /// With `true`, it gets the alerts in place of the events of payments. That needs the scope `alerts`.
     #[serde(default)]
     alerts: bool,
+    /// With it, the webhook answers the messages of other institutions that have these topics. Give only `url`
+    /// besides. That needs the scope `messages`.
+    #[schema(value_type = Option<Vec<String>>, min_items = 1, max_items = 64)]
+    topics: Option<Vec<Topic>>,
     /// Only events of these types. `hold.expired` comes only if it is named here.
     #[schema(min_items = 1, example = json!(["payment.committed", "hold.expired"]))]
     types: Option<Vec<String>>,
@@ -71,9 +76,12 @@ pub async fn create_webhook(
 ) -> Result<(StatusCode, Json<Webhook>), Problem> {
     let webhooks = webhooks(&caller)?;
     let new = body.object::<NewWebhook>()?.checked(&caller)?;
-    let filter = events::filter(&caller, new.customer, new.merchant, new.chain).await?;
-    let start =
-        WebhookStart::new(Source::of(new.clearing, new.alerts), new.after, new.from.as_ref())?;
+    let source = new.source();
+    let filter = match source {
+        Source::Messages => EventFilter::default(),
+        _ => events::filter(&caller, new.customer, new.merchant, new.chain).await?,
+    };
+    let start = WebhookStart::new(source, new.after, new.from.as_ref())?;
     let request = key_use(&caller, key, start.to_string());
     let progress = start.progress(&caller, filter).await?;
     let (sender, url) = (webhooks.sender.clone(), new.url.clone());
@@ -87,6 +95,7 @@ pub async fn create_webhook(
         takes_notices: true,
         clearing: new.clearing,
         alerts: new.alerts,
+        topics: new.topics,
         types: new.types,
         batch_size: new.batch_size,
         maker: Some(WebhookMaker { id: caller.key().id.clone(), name: caller.key().name.clone() }),
@@ -107,6 +116,10 @@ pub async fn create_webhook(
 }
 
 impl NewWebhook {
+    const fn source(&self) -> Source {
+        Source::of(self.clearing, self.alerts, self.topics.is_some())
+    }
+
     fn checked(mut self, caller: &Caller) -> Result<Self, Problem> {
         let is_narrowed =
             self.customer.is_some() || self.merchant.is_some() || self.chain.is_some();
@@ -118,6 +131,16 @@ impl NewWebhook {
             let rule = "a webhook of alerts has no `customer`, `merchant`, `chain` or `clearing`";
             return Err(Code::InvalidRequest.because(rule).at("alerts"));
         }
+        if let Some(topics) = &self.topics {
+            let wrong = |rule: String| Err(Code::InvalidRequest.because(rule).at("topics"));
+            let has_options = self.types.is_some() || self.batch_size.is_some();
+            if is_narrowed || self.clearing || self.alerts || has_options {
+                return wrong("a webhook of messages has only `url` besides".to_owned());
+            }
+            if !(1..=TOPICS_MAX).contains(&topics.len()) {
+                return wrong(format!("name 1 to {TOPICS_MAX} topics"));
+            }
+        }
         if self.url.len() > URL_BYTES_MAX {
             let rule = format!("it has at most {URL_BYTES_MAX} bytes");
             return Err(Code::InvalidRequest.because(rule).at("url"));
@@ -126,8 +149,9 @@ impl NewWebhook {
             let rule = format!("it must be from 1 to {BATCH_EVENTS_MAX}");
             return Err(Code::InvalidRequest.because(rule).at("batch_size"));
         }
+        let source = self.source();
         if let Some(types) = &mut self.types {
-            *types = checked_types(&caller.api, types, Source::of(self.clearing, self.alerts))?;
+            *types = checked_types(&caller.api, types, source)?;
         }
         Ok(self)
     }
@@ -137,7 +161,9 @@ impl NewWebhook {
 fn repeated(stored: &Stored, again: &Definition) -> Option<Result<Webhook, Problem>> {
     let (first, request) = (&stored.definition, again.request.as_ref()?);
     let used = first.request.as_ref().filter(|it| it.key == request.key)?;
-    let content = |it: &Definition| (it.url.clone(), it.filter, it.types.clone(), it.batch_size);
+    let content = |it: &Definition| {
+        (it.url.clone(), it.filter, it.types.clone(), it.batch_size, it.topics.clone())
+    };
     if content(first) != content(again) || used.content != request.content {
         return Some(Err(key_reused(&format!("the webhook {}", stored.id))));
     }

@@ -1,6 +1,7 @@
 //! A webhook as the API shows it.
 
 use serde::Serialize;
+use tributary_client::messages::Topic;
 use tributary_client::{AccountId, ChainId, wall_clock};
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
@@ -26,6 +27,10 @@ pub struct Webhook {
     /// Present for a webhook of alerts.
     #[serde(skip_serializing_if = "Option::is_none")]
     alerts: Option<bool>,
+    /// Present for a webhook of messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<String>>)]
+    topics: Option<Vec<Topic>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     types: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,6 +82,7 @@ impl Webhook {
             chain: webhook.filter.chain,
             clearing: webhook.clearing.then_some(true),
             alerts: webhook.alerts.then_some(true),
+            topics: webhook.topics,
             types: webhook.types,
             batch_size: webhook.batch_size,
             status,

@@ -1,0 +1,74 @@
+//! `POST /v1/messages`: sends a message to another institution, and waits for its reply.
+
+use std::sync::PoisonError;
+
+use axum::Json;
+use serde::Deserialize;
+use tributary_client::InstitutionId;
+use tributary_client::messages::{BODY_BYTES_MAX, Message, MessageError, MessageId, Topic};
+use tributary_reports::InstitutionNames;
+use utoipa::ToSchema;
+
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::{JsonBody, Nothing, Parsed, Query};
+use crate::messages::{ShownRepliedMessage, body_of};
+use crate::problem::Problem;
+
+/// Give either `text` or `base64`, with at most 1 MiB of content.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewMessage {
+    /// The name or the number of an institution.
+    #[schema(example = "bravo")]
+    to: String,
+    #[schema(value_type = String, pattern = "^[!-~]{1,32}$", example = "invoices")]
+    topic: Parsed<Topic>,
+    /// Give it if you may repeat the request, so that the addressee recognizes the repetition.
+    #[schema(value_type = Option<String>, pattern = "^[!-~]{1,32}$")]
+    id: Option<Parsed<MessageId>>,
+    text: Option<String>,
+    base64: Option<String>,
+}
+
+/// Send a message to an institution
+///
+/// It waits for the reply, as long as `Prefer: wait` says. After 504 the message may have arrived: repeat it with
+/// the same `id`. Scope `messages`.
+#[utoipa::path(post, path = "/v1/messages", tag = "messages", request_body = NewMessage, responses(
+    (status = 200, body = ShownRepliedMessage, description = "The addressee has replied. Read `is_refusal`."),
+))]
+pub async fn send_message(
+    caller: Caller,
+    _: Query<Nothing>,
+    body: JsonBody,
+) -> Result<Json<ShownRepliedMessage>, Problem> {
+    caller.require(Scope::Messages)?;
+    let NewMessage { to, topic, id, text, base64 } = body.object()?;
+    let body = body_of(text, base64).map_err(|rule| Code::InvalidRequest.because(rule))?;
+    if body.len() > BODY_BYTES_MAX {
+        return Err(Code::TooLarge.because(format!("a message has at most {BODY_BYTES_MAX} bytes")));
+    }
+    let client = caller.client();
+    let draft = client.messages().draft(addressee(&caller, &to).await?, topic.0, body);
+    let message = Message { id: id.map_or(draft.id, |it| it.0), ..draft };
+    let replied = client.messages().send(message).await.map_err(|error| match error {
+        MessageError::Overloaded { .. } => Code::Overloaded.because(error),
+        _ if error.may_have_arrived() => Code::NoAnswer.because(error),
+        _ => Code::NotDelivered.because(error),
+    })?;
+    Ok(Json(replied.into()))
+}
+
+/// The registry is read only for an institution that the gateway does not know yet. Names never change.
+async fn addressee(caller: &Caller, text: &str) -> Result<InstitutionId, Problem> {
+    let known = || caller.api.institutions.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Ok(found) = known().find(text) {
+        return Ok(found);
+    }
+    let names = InstitutionNames::read(&caller.client()).await?;
+    let found = names.find(text);
+    *known() = names;
+    found.map_err(|rule| Code::InvalidRequest.because(rule).at("to"))
+}
