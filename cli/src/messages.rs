@@ -27,6 +27,7 @@ pub enum MessagesCommand {
     Send(SendArguments),
     /// Print the messages of these topics as lines of JSON, and give each the same reply.
     Listen {
+        /// Up to 64 topics.
         #[arg(required = true)]
         topics: Vec<Topic>,
         /// The text of the reply.

@@ -73,6 +73,12 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "Engine", NEW_REPLY),
     ("RouterRequest", "Engines", NEW_REQUEST),
     ("RouterReply", "Engines", NEW_REPLY),
+    (
+        "RouterRequest",
+        "Message",
+        "a new request: the sender tries another router, or reports that this one is old",
+    ),
+    ("RouterReply", "Message", NEW_REPLY),
     ("NodeRequest", "SubmitProved", NEW_REQUEST),
     ("NodeRequest", "ConfirmBatch", NEW_REQUEST),
     ("NodeRequest", "BackedUp", "a new request: a node that refuses it removes no blocks"),
