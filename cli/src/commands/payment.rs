@@ -322,6 +322,11 @@ async fn refunded(client: &Client, report: &PaymentReport) -> Result<Option<Mone
             let sum = if_known(client.refunded(paid.debit, paid.id).await)?;
             sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
         }
+        (Verdict::Committed(_), Some(paid)) if client.reads_returns_of(&paid) => {
+            let sum =
+                if_known(client.refunded(tributary_client::refund_account(&paid), paid.id).await)?;
+            sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
+        }
         _ => None,
     })
 }

@@ -333,6 +333,9 @@ impl SignatureFile {
             Purpose::Hold { duration_ms } => {
                 (format!("Hold for {}", period_text(*duration_ms)), &[][..])
             }
+            Purpose::Refund(_) if payment.debit.is_user() => {
+                ("Return a transfer".to_owned(), &[][..])
+            }
             Purpose::Refund(_) if is_approval => ("Refund".to_owned(), &[][..]),
             Purpose::Refund(_)
             | Purpose::Capture(_)

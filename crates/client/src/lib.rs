@@ -290,7 +290,7 @@ pub use tributary_ledger::signers::{AccountSigners, PendingReset};
 pub use tributary_ledger::validators::{Validators, ValidatorsView};
 pub use tributary_ledger::{
     AccountHolds, AccountView, Balance, ChannelStatus, Hold, KeptKey, MerchantView, ProxyView,
-    RulesView, SettlementStatus, is_remembered,
+    RulesView, SettlementStatus, is_remembered, refund_account,
 };
 pub use tributary_transport::Credentials;
 pub use tributary_types::payment::Payment;

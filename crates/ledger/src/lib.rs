@@ -77,7 +77,9 @@ pub use proof::{
 pub use refusal::is_remembered;
 pub use registry::Registry;
 pub use restore::RestoreError;
-pub use terms::{AccountHolds, Hold, KeptKey, KeyScope, RefundedPayment};
+pub use terms::{
+    AccountHolds, Hold, KeptKey, KeyScope, RefundedPayment, refund_account, refund_time,
+};
 pub use validate::Violation;
 pub use validators::{Validators, ValidatorsView};
 pub use view::{

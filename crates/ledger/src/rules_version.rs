@@ -69,6 +69,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_documents: bool,
     /// A capture can pay further merchants.
     pub(crate) has_split_captures: bool,
+    /// A customer can give a transfer back by naming it, as a merchant refunds a payment.
+    pub(crate) has_returns: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
     /// Accounts can have several signers, and their keys can change.
@@ -104,6 +106,7 @@ impl RulesVersion {
             retires_answered_ids: version >= 8,
             has_documents: version >= 8,
             has_split_captures: version >= 8,
+            has_returns: version >= 8,
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
             has_clearing: version >= RULES_WITH_CLEARING,

@@ -21,7 +21,7 @@ use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 pub(crate) use self::holds::Holds;
 pub use self::holds::{AccountHolds, Hold};
 pub use self::keys::{KeptKey, KeyScope};
-pub use self::refunds::RefundedPayment;
+pub use self::refunds::{RefundedPayment, refund_account, refund_time};
 pub(crate) use self::state::TermsState;
 
 use crate::execute::block::Block;
@@ -151,9 +151,13 @@ impl Ledger {
         purpose: &Purpose,
     ) -> Result<(), Refusal> {
         let payment = context.payment;
+        let is_return = self.core.rules.version.has_returns
+            && payment.kind == PaymentKind::Transfer
+            && payment.debit.is_user();
         // Only the merchant's institution ends a hold early. Else it would guarantee nothing.
         let (kind, sponsored) = match purpose {
             Purpose::Plain => return Ok(()),
+            Purpose::Refund(_) if is_return => (PaymentKind::Transfer, payment.debit),
             Purpose::Refund(_) => (PaymentKind::Refund, payment.debit),
             Purpose::Hold { .. } | Purpose::Split(_) => (PaymentKind::Payment, payment.debit),
             Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {

@@ -51,6 +51,7 @@ impl PaymentWords {
         let kind = MovementKind::of(payment, receipt.code, receipt.link());
         let movement = movement_word(kind);
         let (shown, belongs_to) = match receipt.link() {
+            Some(Link::RefundOf(id)) if kind == MovementKind::Transfer => ("return", Some(id)),
             Some(Link::RefundOf(id)) => (movement, Some(id)),
             Some(Link::CaptureOf(id)) => ("capture", Some(id)),
             Some(Link::LegOf(id)) => ("split", Some(id)),

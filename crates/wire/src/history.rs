@@ -53,13 +53,14 @@ impl MovementKind {
     pub const fn of(payment: &Payment, code: OutcomeCode, link: Option<Link>) -> Self {
         match (payment.kind, link) {
             (PaymentKind::Payment, _) => Self::Payment,
+            // A return has its link on the payer's chain only.
+            (PaymentKind::Transfer, _) => Self::Transfer,
             (_, Some(Link::RefundOf(_))) => Self::Refund,
             // A refusal has no link, so only the declared kind is known.
             (PaymentKind::Refund, _) if code.is_refused() => Self::Refund,
             (PaymentKind::Refund | PaymentKind::Payout, _) => Self::Payout,
             (PaymentKind::Redeem, _) => Self::Withdrawal,
             (PaymentKind::Issue, _) => Self::Deposit,
-            (PaymentKind::Transfer, _) => Self::Transfer,
         }
     }
 }

@@ -7,11 +7,13 @@ use tributary_client::{
     PaymentId, Refundable,
 };
 use tributary_database::texts::{Description, Metadata};
+use tributary_types::Signature;
 use utoipa::ToSchema;
 
 use super::payments::{Headers, reference};
 use super::signers::PaymentSignatures;
 use crate::accounts::Account;
+use crate::api_keys::Scope;
 use crate::caller::{Caller, not_its_merchant};
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
@@ -29,6 +31,9 @@ pub struct NewRefund {
     /// Its payer. With it, only one chain has to answer.
     #[schema(value_type = Option<String>)]
     customer: Option<Parsed<Account>>,
+    /// To give back a transfer: the customer who has received it. That needs the scope `pay` too.
+    #[schema(value_type = Option<String>)]
+    returned_by: Option<Parsed<Account>>,
     /// In minor units. Without it and `currency`, all that is not refunded yet.
     #[serde(default, deserialize_with = "not_null")]
     #[schema(value_type = Option<String>, nullable = false, pattern = "^[0-9]+$", example = "100")]
@@ -52,6 +57,12 @@ pub struct NewRefund {
     #[schema(value_type = Option<String>, format = "uuid")]
     pub(super) id: Option<PaymentId>,
     approval: Option<PaymentSignatures>,
+    /// This and the next two are for a return, and are as in a payment.
+    #[schema(value_type = Option<String>)]
+    owner_signature: Option<Signature>,
+    joint_signature: Option<PaymentSignatures>,
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    fee_max: Option<Amount>,
 }
 
 /// Refund a payment
@@ -84,6 +95,7 @@ impl Caller {
         let request = NewRefund {
             payment,
             customer: customer.map(|id| Parsed(Account::Id(id))),
+            returned_by: None,
             amount,
             currency: None,
             refunded_before,
@@ -93,6 +105,9 @@ impl Caller {
             document: None,
             id: None,
             approval: None,
+            owner_signature: None,
+            joint_signature: None,
+            fee_max: None,
         };
         Box::pin(request.send(self, Some(checked_text(key, "key")?))).await
     }
@@ -108,6 +123,13 @@ impl NewRefund {
                 "the field is missing: send `amount` and `currency`, or neither to refund the rest";
             let field = if request.amount.is_some() { "currency" } else { "amount" };
             return Err(Code::InvalidRequest.because(rule).at(field));
+        }
+        let Self { owner_signature, joint_signature, fee_max, .. } = &request;
+        let is_of_payer =
+            owner_signature.is_some() || joint_signature.is_some() || fee_max.is_some();
+        if is_of_payer && request.returned_by.is_none() {
+            let rule = "the field is missing: only a return has a payer's signature or `fee_max`";
+            return Err(Code::InvalidRequest.because(rule).at("returned_by"));
         }
         Ok(request)
     }
@@ -135,7 +157,10 @@ impl NewRefund {
         let refund = Submission::new(refund, caller.currency(found.payment.asset).await?, identity)
             .with_document(self.document)
             .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
-            .approved(self.approval.as_ref())?;
+            .with_fee_max(self.fee_max)
+            .signed_jointly(self.joint_signature.as_ref())?
+            .approved(self.approval.as_ref())?
+            .signed(self.owner_signature)?;
         Ok((refund, found))
     }
 
@@ -168,6 +193,19 @@ impl NewRefund {
         merchant: Option<AccountId>,
     ) -> Result<Refundable, Problem> {
         let customer = customer_for(caller, merchant, self.customer.clone()).await?;
+        if let Some(Parsed(payee)) = self.returned_by {
+            caller.require(Scope::Pay)?;
+            let payee = caller.customer(payee).await.map_err(|it| it.at("returned_by"))?;
+            return caller.client().returnable(self.payment, customer, payee).await.map_err(
+                |error| match error {
+                    LookupError::Ask(error) => error.into(),
+                    LookupError::Ambiguous(..) => {
+                        Code::UnknownPayment.because(error).at("customer")
+                    }
+                    _ => Code::UnknownPayment.because(error).at("payment"),
+                },
+            );
+        }
         let problem = match caller.client().refundable(self.payment, customer).await {
             Ok(found) if merchant.is_none_or(|own| own == found.payment.credit) => {
                 return Ok(found);

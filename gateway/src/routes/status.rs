@@ -103,7 +103,9 @@ pub async fn get_payment(
         };
     } else if may_be_void(at.receipt.code) {
         shown.void_of = client.voided_holds(at.chain, &[at.position]).await?.pop().flatten();
-    } else if at.receipt.code.is_committed() && payment.kind == PaymentKind::Payment {
+    } else if at.receipt.code.is_committed()
+        && (payment.kind == PaymentKind::Payment || client.reads_returns_of(&payment))
+    {
         shown.amount_refunded =
             if_known(client.refunded_if_kept(&payment, at.time).await)?.flatten();
     }

@@ -56,6 +56,8 @@ pub struct Version {
     /// A payment can carry the fingerprint of a document.
     pub(super) has_documents: bool,
     pub(super) has_split_captures: bool,
+    /// A user can give back a transfer with its proof.
+    pub(super) has_returns: bool,
     /// A user to whom a refund waits cannot be closed.
     pub(super) closing_awaits_refunds: bool,
     /// The chain takes ballots.
@@ -86,6 +88,7 @@ impl Version {
             retires_ids: number >= 8,
             has_documents: number >= 8,
             has_split_captures: number >= 8,
+            has_returns: number >= 8,
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
             has_signers: number >= 8,

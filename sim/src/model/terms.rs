@@ -18,6 +18,7 @@ use tributary_types::{
 pub(super) use self::holds::Hold;
 pub(super) use self::keys::Key;
 pub(super) use self::refunds::Refunded;
+use self::refunds::name_of_sum;
 use super::chain::{Chain, Refused, SignedPayment, replay};
 use super::difference::{Difference, expect};
 use super::growth::Item;
@@ -154,7 +155,7 @@ impl Chain {
         self.ids.remember(id, content, receipt.code, self.block.position());
         if receipt.code.is_pending() {
             let refund_of = match &terms.purpose {
-                Purpose::Refund(it) => it.original.record.parse().ok().map(|it| (it.debit, it.id)),
+                Purpose::Refund(it) => it.original.record.parse().ok().map(|it| name_of_sum(&it)),
                 _ => None,
             };
             let tag = new.as_ref().map(|(key, _)| key.scope.tag());
@@ -201,7 +202,13 @@ impl Chain {
     ) -> Result<(), Refused> {
         let payment = &signed.payment;
         let is_refund = matches!(purpose, Purpose::Refund(_));
-        let kind = if is_refund { PaymentKind::Refund } else { PaymentKind::Payment };
+        let is_return = self.version().has_returns
+            && (payment.kind, payment.debit.is_user()) == (PaymentKind::Transfer, true);
+        let kind = match (is_refund, is_return) {
+            (true, true) => PaymentKind::Transfer,
+            (true, false) => PaymentKind::Refund,
+            (false, _) => PaymentKind::Payment,
+        };
         match check_shape(payment, self.is_hf()) {
             Err(refused) if refused.code != OutcomeCode::WrongChain => return Err(refused),
             _ if payment.kind != kind => return Err(OutcomeCode::KindMismatch.into()),

@@ -13,7 +13,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, Detail, Domain, PaymentKind, PaymentRecord};
 
 use super::{ORDER_KINDS, OrderKind, Workload, asset_of};
-use crate::archive::Archive;
+use crate::archive::{Archive, ArchivedPayment};
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::orders::{Item, Order};
@@ -87,6 +87,7 @@ impl Workload {
             }
             false => self.mostly_recent(paid)?,
         };
+        let paid = transfer_to_return(context, &paid.payment).unwrap_or(paid);
         Some(self.refund_of(context, &paid.payment, paid.proof()?))
     }
 
@@ -98,7 +99,7 @@ impl Workload {
     ) -> Order {
         let refund = Payment {
             id: self.id(context),
-            kind: PaymentKind::Refund,
+            kind: if paid.kind == PaymentKind::Transfer { paid.kind } else { PaymentKind::Refund },
             debit: paid.credit,
             credit: paid.debit,
             amount: self.part_of(paid.amount),
@@ -262,6 +263,21 @@ impl Workload {
         let last = *self.prng.pick(&[1, 3, 3, 10, usize::MAX])?;
         self.prng.pick(&items[items.len().saturating_sub(last)..])
     }
+}
+
+/// Once a chain takes returns, the refunds of one payment in four give way to those of a recent transfer. Its proof
+/// can be of either chain.
+fn transfer_to_return<'a>(context: &'a Context, instead: &Payment) -> Option<&'a ArchivedPayment> {
+    let (archive, [turn, age, ..]) =
+        (&context.archive, *Domain::Order.hash_value(&instead.id).as_bytes());
+    if turn % 4 != 1 || archive.chain_ids().all(|chain| archive.version(chain) < 8) {
+        return None;
+    }
+    let mut transfers = archive.others.iter().rev().filter(|it| {
+        let is_of_users = it.payment.kind == PaymentKind::Transfer && it.payment.debit.is_user();
+        is_of_users && it.receipt.code.is_committed()
+    });
+    transfers.nth(usize::from(age % 3))
 }
 
 fn parts(order: &Order) -> Option<(Payment, Terms)> {

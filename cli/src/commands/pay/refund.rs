@@ -10,7 +10,7 @@ use tributary_client::{Amount, AmountText};
 use super::related::Leg;
 use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
 use crate::commands::amount;
-use crate::names::HurriedLabels;
+use crate::names::{HurriedLabels, Name, find_customer};
 use crate::output::Format;
 
 #[derive(Debug, Args)]
@@ -24,6 +24,9 @@ pub struct RefundArguments {
     /// 0, so that the same command typed twice refunds once.
     #[arg(long, value_name = "AMOUNT")]
     refunded_before: Option<AmountText>,
+    /// Give back a transfer that this customer has received.
+    #[arg(long, value_name = "CUSTOMER")]
+    returned_by: Option<Name>,
     #[command(flatten)]
     options: SubmitOptions,
 }
@@ -32,7 +35,14 @@ pub async fn run(root: &Path, arguments: &RefundArguments, format: Format) -> Re
     let options = &arguments.options;
     let refunded = Submission::new(root, options, format).run(async |client| {
         let read = async |id, customer| client.refundable(id, customer).await;
-        let found = arguments.payment.look_up(client, root, read).await?;
+        let found = match &arguments.returned_by {
+            Some(name) => {
+                let payee = find_customer(client, root, name).await?.id;
+                let read = async |id, payer| client.returnable(id, payer, payee).await;
+                arguments.payment.look_up(client, root, read).await?
+            }
+            None => arguments.payment.look_up(client, root, read).await?,
+        };
         let paid = found.payment;
         let before = match &arguments.refunded_before {
             Some(text) => Some(amount(client, text, paid.asset).await?),

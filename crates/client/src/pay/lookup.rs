@@ -33,6 +33,9 @@ pub enum LookupError {
     /// At least these two customers have used the id.
     #[error("both {1} and {2} have used the id {0}: name the customer")]
     Ambiguous(PaymentId, AccountId, AccountId),
+    /// The customer has received no transfer with this id.
+    #[error("{0} is not a committed transfer to this customer")]
+    NotReceived(PaymentId),
     /// A chain did not answer.
     #[error(transparent)]
     Ask(#[from] AskError),

@@ -1,6 +1,7 @@
 //! Refunds that name their payment. The chain makes sure that they never exceed it.
 
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
+use tributary_ledger::{refund_account, refund_time};
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -15,10 +16,10 @@ use crate::pay::keys::Key;
 use crate::pay::lookup::LookupError;
 use crate::pay::request::Request;
 
-/// A committed payment to a merchant, with the proof that its refunds need.
+/// A committed payment to a merchant or transfer between customers, with the proof that its refunds need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refundable {
-    /// The payment, capture or leg of a split.
+    /// The payment, capture, leg of a split, or transfer.
     pub payment: Payment,
     /// The sum of its committed and waiting refunds when it was read.
     pub refunded: Amount,
@@ -41,7 +42,9 @@ impl Refundable {
     /// chain has another sum, it refuses. So a double click refunds once.
     pub fn refund(&self, amount: Amount, refunded_before: Option<Amount>) -> Request {
         let (debit, credit) = (self.payment.credit, self.payment.debit);
-        let (id, kind) = (new_payment_id(), PaymentKind::Refund);
+        let is_return = self.payment.kind == PaymentKind::Transfer;
+        let kind = if is_return { PaymentKind::Transfer } else { PaymentKind::Refund };
+        let id = new_payment_id();
         let terms = RefundTerms { refunded_before, original: self.proved.clone() };
         let refund = Payment { id, kind, debit, credit, amount, ..self.payment };
         Request::new(refund, Purpose::Refund(Box::new(terms)))
@@ -60,8 +63,7 @@ impl Client {
         customer: Option<AccountId>,
     ) -> Result<Refundable, LookupError> {
         let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Committed).await?;
-        let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
-        let proved = proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })?;
+        let proved = self.proved_payment(chain, id).await?;
         let refunded = self.refunded(payment.debit, id).await?;
         let leg_of = match receipt.link() {
             Some(Link::LegOf(split)) => Some(split),
@@ -72,6 +74,62 @@ impl Client {
             _ => None,
         };
         Ok(Refundable { payment, refunded, leg_of, chain, proved })
+    }
+
+    /// Reads what the customer `payee` needs to give back a transfer. That refund is a *return*: a transfer
+    /// that names the first one, and counts in its refunded sum. It needs version 8 of the rules.
+    ///
+    /// The transfer must be final on the chain of its `payer`. With that customer, only that chain is asked for it.
+    ///
+    /// # Errors
+    /// [`LookupError`].
+    pub async fn returnable(
+        &self,
+        id: PaymentId,
+        payer: Option<AccountId>,
+        payee: AccountId,
+    ) -> Result<Refundable, LookupError> {
+        let is_wanted = |it: &Payment| {
+            (it.kind, it.credit, payee.is_user()) == (PaymentKind::Transfer, payee, true)
+                && payer.is_none_or(|payer| payer == it.debit)
+        };
+        let found = self.following(|client| async move {
+            let mut first: Option<(ChainId, Payment)> = None;
+            for chain in payer.map_or_else(|| client.user_chains(), |it| client.chains_of(it)) {
+                let paid =
+                    client.outcome_on(chain, id).await?.filter(|it| it.receipt.code.is_committed());
+                match (first, paid.and_then(|it| it.payment).filter(is_wanted)) {
+                    (None, Some(payment)) => first = Some((chain, payment)),
+                    (Some((_, one)), Some(other)) if one != other => {
+                        return Err(LookupError::Ambiguous(id, one.debit, other.debit));
+                    }
+                    _ => {}
+                }
+            }
+            first.ok_or(LookupError::NotReceived(id))
+        });
+        let (chain, payment) = found.await?;
+        let proved = self.proved_payment(chain, id).await?;
+        let refunded = self.refunded(refund_account(&payment), id).await?;
+        Ok(Refundable { payment, refunded, leg_of: None, chain, proved })
+    }
+
+    /// Whether it is a transfer to a customer whose returns this client may read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reads_returns_of(&self, payment: &Payment) -> bool {
+        payment.kind == PaymentKind::Transfer
+            && payment.credit.is_user()
+            && self.access().covers(payment.credit)
+    }
+
+    async fn proved_payment(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<ProvedPayment, AskError> {
+        let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
+        proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })
     }
 
     /// The other legs of a payment's split, as far as the certificate may read them. A refund gives
@@ -110,7 +168,7 @@ impl Client {
     }
 
     /// As [`Client::refunded`], for a payment whose block has the time `paid`. `None` if the chain no
-    /// longer has the sum, or if its rules have no refunds.
+    /// longer has the sum, or if its rules have no refunds. Of a transfer, only the payee's institution reads it.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer. Programs of release 0.1 refuse the request.
@@ -119,11 +177,12 @@ impl Client {
         payment: &Payment,
         paid: TimeMs,
     ) -> Result<Option<Amount>, AskError> {
-        let sum = self.refunded(payment.debit, payment.id).await?;
+        let (account, paid) = (refund_account(payment), refund_time(payment, paid));
+        let sum = self.refunded(account, payment.id).await?;
         if !sum.is_zero() {
             return Ok(Some(sum));
         }
-        let limits = self.term_limits(payment.debit).await?;
+        let limits = self.term_limits(account).await?;
         Ok(limits.value.filter(|it| paid > limits.time.minus_ms(it.refund_period_ms)).map(|_| sum))
     }
 

@@ -3,6 +3,9 @@
 //! A chain does not keep its payments, so the refund brings the payment's proof. The chain keeps
 //! the refunded sum until the payment is too old for refunds. A refund counts from the moment when
 //! it is accepted. If it waits and then fails, its amount is free again.
+//!
+//! A *return* is the refund of a transfer, and is a transfer itself. It executes on the chain of the
+//! customer who gives the money back, so the sum is kept with that customer's slot.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +13,13 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::terms::{PaymentTerms, ProvedPayment, Purpose, RefundTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
+    AccountId, Amount, Domain, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
     SignatureCheck, Slot, SlotRange, TimeMs, canonical,
 };
 
 use crate::collections::expiring::Entry;
 use crate::execute::block::Block;
+use crate::execute::movement::UserMovement;
 use crate::execute::owners::SignatureVerifier;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
@@ -32,11 +36,13 @@ use crate::user::UserChain;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefundedPayment {
     pub id: PaymentId,
+    /// The payment's [`refund_account`].
     pub payer: AccountId,
+    /// The payee, which gives the money back.
     pub merchant: AccountId,
     /// Sum of its committed and waiting refunds.
     pub refunded: Amount,
-    /// Block time of the payment.
+    /// The payment's [`refund_time`].
     pub paid: TimeMs,
 }
 
@@ -47,6 +53,30 @@ canonical!(RefundedPayment {
     refunded: Amount,
     paid: TimeMs,
 });
+
+/// The account id under which a chain keeps the refunded sum of a payment: that of its payer.
+///
+/// For a transfer it is an id with the payee's slot and institution, and a serial that is a hash of both
+/// accounts. Payers from different chains may have used the same payment id.
+#[must_use]
+pub fn refund_account(payment: &Payment) -> AccountId {
+    if payment.kind != PaymentKind::Transfer || !payment.credit.is_user() {
+        return payment.debit;
+    }
+    const SERIAL: u128 = (1 << 80) - 1;
+    let hash = Domain::Terms.hash_value(&(payment.debit, payment.credit)).short();
+    let derived = AccountId::from_u128(payment.credit.get() & !SERIAL | hash & SERIAL);
+    derived.expect("a user can have any serial")
+}
+
+/// The time at which the refund period of a payment begins. `block_time` is that of its outcome.
+///
+/// A transfer can have an outcome on two chains, and each proves it. So the time in its id counts. Else the later
+/// outcome could be returned again when the sum of the earlier one is forgotten.
+#[must_use]
+pub fn refund_time(payment: &Payment, block_time: TimeMs) -> TimeMs {
+    if payment.kind == PaymentKind::Transfer { payment.id.time() } else { block_time }
+}
 
 impl Entry for RefundedPayment {
     /// Payer and id. Payers from different chains may have used the same id.
@@ -100,18 +130,22 @@ impl UserChain {
         if !is_proved {
             return Err(OutcomeCode::ProofInvalid.into());
         }
-        let (refund, paid) = (context.payment, terms.original.header.time);
+        let refund = context.payment;
         let original = refundable(&terms.original, refund).ok_or(OutcomeCode::NotRefundable)?;
-        if paid <= core.refund_cutoff(block.time, |slots| slots.has_user(original.debit)) {
+        let (payer, merchant) = (refund_account(&original), original.credit);
+        let paid = refund_time(&original, terms.original.header.time);
+        if paid <= core.refund_cutoff(block.time, |slots| slots.has_user(payer)) {
             return Err(OutcomeCode::RefundPeriodOver.into());
         }
-        let (id, key) = (original.id, (original.debit.get(), original.id.get()));
-        let search = core.search_refunded(
-            original.debit,
-            id,
-            core.expired_through(LogId::Refunded, block.time),
-        );
-        let known = core.terms.sealed.finish(&search).map(|entry| entry.refunded);
+        let (id, key) = (original.id, (payer.get(), original.id.get()));
+        let search =
+            core.search_refunded(payer, id, core.expired_through(LogId::Refunded, block.time));
+        let known = core.terms.sealed.finish(&search);
+        // An institution can open an account with the id that a return's sum has, and pay from it.
+        if known.is_some_and(|it| it.merchant.is_user() != merchant.is_user()) {
+            return Err(OutcomeCode::NotRefundable.into());
+        }
+        let known = known.map(|entry| entry.refunded);
         let before = known.unwrap_or_default();
         if terms.refunded_before.is_some_and(|stated| stated != before) {
             return Err(Refusal { code: OutcomeCode::RefundedTotalDiffers, detail: before });
@@ -125,12 +159,14 @@ impl UserChain {
         {
             return Err(OutcomeCode::LimitReached.into());
         }
-        let receipt = self.pay_back(core, block, context)?;
+        let receipt = match refund.kind {
+            PaymentKind::Transfer => self.pay(core, block, UserMovement::UserToUser, context)?,
+            _ => self.pay_back(core, block, context)?,
+        };
         let refunded = Amount::new(before.get() + refund.amount.get());
         if let Some(entry) = core.terms.refunded.get_mut(key) {
             entry.refunded = refunded;
         } else {
-            let (payer, merchant) = (original.debit, original.credit);
             core.terms.refunded.insert(RefundedPayment { id, payer, merchant, refunded, paid });
         }
         Ok(Receipt { detail: Link::RefundOf(id).to_detail(), ..receipt })
@@ -141,10 +177,18 @@ impl UserChain {
 fn refundable(proved: &ProvedPayment, refund: &Payment) -> Option<Payment> {
     let is_seized = matches!(proved.receipt.link(), Some(Link::SeizedBy(_)));
     let original = proved.record.parse().ok().filter(|_| !is_seized)?;
-    let is_paid = proved.receipt.code.is_committed() && original.kind == PaymentKind::Payment;
+    let is_paid = proved.receipt.code.is_committed() && original.kind == refunded_kind(refund);
     let is_opposite = (original.debit, original.credit, original.asset)
         == (refund.credit, refund.debit, refund.asset);
     (is_paid && is_opposite).then_some(original)
+}
+
+/// The kind of the payment that `refund` gives back.
+const fn refunded_kind(refund: &Payment) -> PaymentKind {
+    match refund.kind {
+        PaymentKind::Transfer => PaymentKind::Transfer,
+        _ => PaymentKind::Payment,
+    }
 }
 
 impl Core {
@@ -160,7 +204,7 @@ impl Core {
 
     pub(super) fn add_reads_of_refund(&self, proved: &ProvedPayment, reads: &mut Vec<Read>) {
         if let Ok(original) = proved.record.parse() {
-            let key = (original.debit.get(), original.id.get());
+            let key = (refund_account(&original).get(), original.id.get());
             self.terms.sealed.log(LogId::Refunded).add_reads(key, reads);
         }
     }
@@ -173,9 +217,11 @@ impl Core {
         self.terms.refunded.has_room(institution, limit) && log.has_room()
     }
 
-    /// A waiting refund has failed. Its sum was not sealed meanwhile.
+    /// A waiting refund or a return has failed. Its sum was not sealed meanwhile.
     pub(super) fn free_refund(&mut self, original: PaymentId, refund: &Payment) {
-        if let Some(entry) = self.terms.refunded.get_mut((refund.credit.get(), original.get())) {
+        let (kind, debit, credit) = (refunded_kind(refund), refund.credit, refund.debit);
+        let payer = refund_account(&Payment { kind, debit, credit, ..*refund });
+        if let Some(entry) = self.terms.refunded.get_mut((payer.get(), original.get())) {
             entry.refunded = entry.refunded.checked_sub(refund.amount).unwrap_or_default();
         }
     }
@@ -258,8 +304,10 @@ impl Ledger {
         let ProvedPayment { record, receipt, path, tree, header, descendants, certificate } =
             proved;
         let rules = &self.core.rules;
-        // The payer may have moved here since.
-        let is_trusted_peer = self.core.shape.has_moves()
+        // The payer may have moved here since. The outcome of a transfer is found on its payer's chain.
+        let is_returned = rules.version.has_returns
+            && record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer);
+        let is_trusted_peer = (self.core.shape.has_moves() || is_returned)
             && self.core.channels.inbox(header.chain).is_some_and(|it| it.evidence().is_none());
         if header.chain != rules.chain && !is_trusted_peer {
             return None;

@@ -8,6 +8,7 @@ mod holds;
 mod keys;
 mod refunds;
 mod retired;
+mod returns;
 mod sealed;
 mod splits;
 mod upgrade;

@@ -12,8 +12,8 @@ use crate::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Refunds {
-    /// By payer and id.
-    paid: BTreeMap<(AccountId, PaymentId), Paid>,
+    /// By [`name_of`].
+    paid: BTreeMap<(AccountId, PaymentId, AccountId), Paid>,
     /// The payment that each waiting refund names, by the refund's id and merchant.
     waiting: BTreeMap<(PaymentId, AccountId), Payment>,
 }
@@ -32,13 +32,17 @@ impl Refunds {
         tally: &mut Tally,
     ) -> Result<(), String> {
         let Outcome { payment, receipt, .. } = *outcome;
-        if outcome.is_paid() && payment.kind == PaymentKind::Payment {
+        if outcome.is_paid() && matches!(payment.kind, PaymentKind::Payment | PaymentKind::Transfer)
+        {
             let paid = Paid { payment, link: receipt.link(), refunded: 0 };
-            self.paid.insert((payment.debit, payment.id), paid);
+            self.paid.entry(name_of(&payment)).or_insert(paid);
         }
         let refund = (payment.id, payment.debit);
         if let Some(Purpose::Refund(terms)) = outcome.purpose() {
-            tally.count(tally_line(receipt.code));
+            tally.count(match payment.kind {
+                PaymentKind::Transfer => line_of_return(receipt.code),
+                _ => tally_line(receipt.code),
+            });
             let named = || terms.original.record.parse().map_err(|error| error.to_string());
             if receipt.code.is_pending() {
                 self.waiting.insert(refund, named()?);
@@ -48,17 +52,21 @@ impl Refunds {
         } else if outcome.is_late()
             && let Some(named) = self.waiting.remove(&refund)
         {
+            tally.count(match (payment.kind, outcome.is_paid()) {
+                (PaymentKind::Transfer, true) => "return: has arrived",
+                (PaymentKind::Transfer, false) => "return: has come back",
+                (_, true) => "refund: paid after waiting",
+                (_, false) => "refund: failed after waiting",
+            });
             if outcome.is_paid() {
-                tally.count("refund: paid after waiting");
                 return self.give_back(&payment, &named, tally);
             }
-            tally.count("refund: failed after waiting");
         }
         Ok(())
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self) {
-        to.paid.extend(self.paid.extract_if(.., |(payer, _), _| slots.has_user(*payer)));
+        to.paid.extend(self.paid.extract_if(.., |(user, ..), _| slots.has_user(*user)));
     }
 
     fn give_back(
@@ -67,8 +75,7 @@ impl Refunds {
         named: &Payment,
         tally: &mut Tally,
     ) -> Result<(), String> {
-        let paid =
-            self.paid.get_mut(&(named.debit, named.id)).filter(|paid| paid.payment == *named);
+        let paid = self.paid.get_mut(&name_of(named)).filter(|paid| paid.payment == *named);
         let paid = paid.ok_or_else(|| format!("{} refunds the unpaid {named:?}", refund.id))?;
         if (refund.debit, refund.credit) != (named.credit, named.debit) {
             return Err(format!("{refund:?} has other accounts than {named:?}"));
@@ -85,6 +92,23 @@ impl Refunds {
             return Err(format!("{} given back on {named:?}", paid.refunded));
         }
         Ok(())
+    }
+}
+
+/// The user whose chain executes the refunds, the id, and the other account.
+fn name_of(paid: &Payment) -> (AccountId, PaymentId, AccountId) {
+    match paid.kind {
+        PaymentKind::Transfer => (paid.credit, paid.id, paid.debit),
+        _ => (paid.debit, paid.id, paid.credit),
+    }
+}
+
+const fn line_of_return(code: OutcomeCode) -> &'static str {
+    match code {
+        OutcomeCode::Committed => "return: paid at once",
+        OutcomeCode::InTransit => "return: in transit",
+        OutcomeCode::RefundExceedsPayment => "return: refused, too much",
+        _ => "return: refused, other reason",
     }
 }
 

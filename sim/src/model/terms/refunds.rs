@@ -23,6 +23,24 @@ pub struct Refunded {
     pub paid: TimeMs,
 }
 
+/// The sum of a transfer stays with its payee's slot, under a serial that both accounts determine.
+pub(super) fn name_of_sum(paid: &Payment) -> (AccountId, PaymentId) {
+    if paid.kind != PaymentKind::Transfer {
+        return (paid.debit, paid.id);
+    }
+    let serial = Domain::Terms.hash_value(&(paid.debit, paid.credit)).short() % (1 << 80);
+    let account = AccountId::from_u128((paid.credit.get() >> 80 << 80) + serial);
+    (account.expect("only users return transfers"), paid.id)
+}
+
+/// When the refund period of a payment begins.
+const fn time_paid(paid: &Payment, proof: &ProvedPayment) -> TimeMs {
+    match paid.kind {
+        PaymentKind::Transfer => paid.id.time(),
+        _ => proof.header.time,
+    }
+}
+
 impl TermsState {
     /// Whether this waiting refund has proved its payment.
     pub(in crate::model) fn names_payment(&self, refund: PaymentId) -> bool {
@@ -42,9 +60,10 @@ impl Chain {
         signed: SignedPayment<'_>,
         terms: &RefundTerms,
     ) -> Result<Receipt, Refused> {
-        let (refund, paid) = (signed.payment, terms.original.header.time);
+        let refund = signed.payment;
         let payment = self.payment_to_refund(&refund, &terms.original)?;
-        let Payment { id, debit: payer, credit: merchant, .. } = payment;
+        let ((payer, id), merchant) = (name_of_sum(&payment), payment.credit);
+        let paid = time_paid(&payment, &terms.original);
         let known = self.terms.refunded.get(&(payer, id)).copied();
         if let Some((_, true)) = known {
             let records = self.terms.sum_pages.iter().flatten();
@@ -117,22 +136,23 @@ impl Chain {
             return Err(OutcomeCode::ProofInvalid);
         }
         let payment = proof.record.parse().map_err(|_| OutcomeCode::NotRefundable)?;
+        let is_return = refund.kind == PaymentKind::Transfer;
         if proof.receipt.code != OutcomeCode::Committed
             || matches!(proof.receipt.link(), Some(Link::SeizedBy(_)))
-            || payment.kind != PaymentKind::Payment
+            || payment.kind != if is_return { PaymentKind::Transfer } else { PaymentKind::Payment }
             || payment.debit != refund.credit
             || payment.credit != refund.debit
             || payment.asset != refund.asset
         {
             return Err(OutcomeCode::NotRefundable);
         }
-        let is_recent =
-            proof.header.time > self.refund_cutoff_of(|slots| slots.has_user(payment.debit));
+        let cutoff = self.refund_cutoff_of(|slots| slots.has_user(name_of_sum(&payment).0));
+        let is_recent = time_paid(&payment, proof) > cutoff;
         if is_recent { Ok(payment) } else { Err(OutcomeCode::RefundPeriodOver) }
     }
 
-    /// Whether a quorum signed a header that leads back to a first outcome. Once slots move, that
-    /// can be of any chain.
+    /// Whether a quorum signed a header that leads back to a first outcome. Once slots move, and
+    /// for a return, that can be of any chain.
     fn is_proved(&self, proof: &ProvedPayment) -> bool {
         let cluster = &self.rules.cluster;
         let mut signed = &proof.header;
@@ -145,9 +165,11 @@ impl Chain {
         // The tag of a payment, its record and its receipt, padded with zeros.
         let mut leaf = [vec![1], proof.record.to_bytes(), proof.receipt.to_bytes()].concat();
         leaf.resize(leaf.len().next_multiple_of(64), 0);
+        let is_returned = self.version().has_returns
+            && proof.record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer);
         let sets = match self.channels.get(&proof.header.chain) {
             _ if proof.header.chain == self.id => &self.validators.sets,
-            Some(channel) if self.shape.has_moves => &channel.sets,
+            Some(channel) if self.shape.has_moves || is_returned => &channel.sets,
             _ => return false,
         };
         !proof.receipt.replay
