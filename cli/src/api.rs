@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use tributary_gateway::GatewaySettings;
-use tributary_gateway::settings::{HttpsFiles, IndexSettings, IpNet, WebhookSettings};
+use tributary_gateway::settings::{
+    HttpsFiles, IndexSettings, IpNet, Iso20022Settings, PayeeCheckSettings, WebhookSettings,
+};
 use tributary_objects::Location;
 
 use crate::api_keys::KeysCommand;
@@ -42,6 +44,18 @@ pub struct ServeArguments {
     /// Fetch alerts from this directory or bucket. By default from DIR/alerts, if that exists.
     #[arg(long, value_name = "STORE")]
     alerts: Option<Location>,
+    /// Answer other institutions' checks of payees, from the display names.
+    #[arg(long)]
+    payee_checks: bool,
+    /// Demand that a payer asks on the topic payment.approve before it pays by address.
+    #[arg(long, requires = "payee_checks")]
+    approve_payments: bool,
+    /// Take and deliver ISO 20022 messages.
+    #[arg(long)]
+    iso20022: bool,
+    /// The institution of a BIC or member id in those, such as BRAVGB2L=bravo.
+    #[arg(long, value_name = "ID=INSTITUTION", requires = "iso20022", value_parser = parse_agent)]
+    agent: Vec<(String, String)>,
     /// Neither write nor read the index of payments.
     #[arg(long)]
     no_index: bool,
@@ -59,6 +73,14 @@ impl ServeArguments {
             index: IndexSettings { enabled: !self.no_index, ..IndexSettings::default() },
             governing_key: self.governing_key,
             alerts: self.alerts.or_else(|| local_alerts(root)),
+            payee_checks: self.payee_checks.then(|| PayeeCheckSettings {
+                needs_approval: self.approve_payments,
+                ..PayeeCheckSettings::default()
+            }),
+            iso20022: self.iso20022.then(|| Iso20022Settings {
+                agents: self.agent.into_iter().collect(),
+                timeout_seconds: None,
+            }),
             ..local_settings(root, self.listen, self.allow_webhooks)
         }
     }
@@ -79,6 +101,8 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         acts_retention_days: None,
         texts_retention_days: None,
         alerts: None,
+        payee_checks: None,
+        iso20022: None,
         index: IndexSettings::default(),
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),
@@ -88,4 +112,9 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
 /// The store that `cluster up --alerts` has made.
 pub fn local_alerts(root: &Path) -> Option<Location> {
     Some(Layout::new(root).alerts()).filter(|it| it.is_dir()).map(Location::Directory)
+}
+
+fn parse_agent(text: &str) -> Result<(String, String), &'static str> {
+    let parts = text.split_once('=').filter(|(id, name)| !id.is_empty() && !name.is_empty());
+    parts.map(|(id, name)| (id.to_owned(), name.to_owned())).ok_or("write it as BRAVGB2L=bravo")
 }

@@ -1,4 +1,4 @@
-//! `messages`: sends and answers private messages between institutions, and verifies their evidence.
+//! `messages`: sends and answers private messages between institutions, checks payees, and verifies evidence.
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _};
@@ -9,10 +9,11 @@ use anyhow::{Context as _, Error, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::Client;
 use tributary_client::messages::{
-    BODY_BYTES_MAX, Message, MessageId, RepliedMessage, Topic, WAIT_MAX,
+    BODY_BYTES_MAX, Message, MessageId, PayeeCheck, RepliedMessage, Topic, WAIT_MAX,
 };
 use tributary_gateway::messages::{ShownMessage, ShownRepliedMessage};
 use tributary_reports::InstitutionNames;
+use tributary_reports::payees::Address;
 
 use crate::exit::{OutcomeUnknown, WrongUsage, tell};
 use crate::output::{self, Format, print_line};
@@ -36,6 +37,13 @@ pub enum MessagesCommand {
         /// End after so many messages.
         #[arg(long, value_name = "N")]
         count: Option<u64>,
+    },
+    /// Ask an institution whether an address belongs to a name. It exits with 0 only after a match.
+    CheckPayee {
+        /// Such as 'bob*bravo'.
+        address: Address,
+        /// Such as "Robert Miller".
+        name: String,
     },
     /// Check that both institutions have signed a message and its reply.
     Verify {
@@ -72,6 +80,9 @@ pub async fn run(client: &Client, command: MessagesCommand, format: Format) -> R
         MessagesCommand::Send(it) => send(client, it, format).await,
         MessagesCommand::Listen { topics, reply, count } => {
             listen(client, &topics, &reply, count).await
+        }
+        MessagesCommand::CheckPayee { address, name } => {
+            check_payee(client, &address, &name, format).await
         }
         MessagesCommand::Verify { file } => verify(client, &file).await,
     }
@@ -129,6 +140,20 @@ async fn listen(client: &Client, topics: &[Topic], reply: &str, count: Option<u6
             tell(&format!("warning: the reply was {error}"));
         }
     }
+    Ok(())
+}
+
+async fn check_payee(client: &Client, address: &Address, name: &str, format: Format) -> Result<()> {
+    let institution =
+        InstitutionNames::read(client).await?.find(&address.institution).map_err(Error::msg)?;
+    let check = client.messages().check_payee(institution, &address.question(name)).await;
+    let is_match = matches!(check, PayeeCheck::Match { .. });
+    if format == Format::Json {
+        print_line!("{}", serde_json::to_string_pretty(&check)?)?;
+    } else if is_match {
+        print_line!("{check}")?;
+    }
+    ensure!(is_match, "{check}");
     Ok(())
 }
 

@@ -36,6 +36,7 @@ mod http_headers;
 mod import;
 mod import_forms;
 mod import_journal;
+mod iso20022;
 mod log_rule;
 mod opening_sums;
 mod policy_file;

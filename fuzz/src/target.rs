@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 51] = [
+pub const TARGETS: [Target; 52] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -80,6 +80,7 @@ pub const TARGETS: [Target; 51] = [
     target("warehouse_entry", stores::warehouse_entry, stores::warehouse_entries, STATE),
     target("warehouse_file", stores::warehouse_file, stores::warehouse_files, STATE),
     target("sanctions", crate::sanctions::check, crate::sanctions::samples, TEXT),
+    target("iso20022", crate::iso20022::check, crate::iso20022::samples, TEXT),
 ];
 
 const fn target(

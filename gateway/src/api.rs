@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{Semaphore, watch};
 use tributary_alerts::Inbox;
-use tributary_client::Client;
+use tributary_client::{AskError, Client, InstitutionId};
 use tributary_database::Database;
 use tributary_reports::InstitutionNames;
 use tributary_reports::NameBook;
@@ -21,7 +21,7 @@ use crate::names::Names;
 use crate::policies::watch::PolicyWatch;
 use crate::room::Room;
 use crate::sessions::Sessions;
-use crate::settings::{GatewaySettings, IndexSettings};
+use crate::settings::{GatewaySettings, IndexSettings, Iso20022Settings, PayeeCheckSettings};
 use crate::texts::TextStore;
 use crate::webhooks::Webhooks;
 
@@ -49,6 +49,8 @@ pub struct Api {
     pub(crate) index_settings: IndexSettings,
     pub(crate) texts: TextStore,
     pub(crate) alert_inbox: Option<Inbox>,
+    pub(crate) payee_checks: Option<PayeeCheckSettings>,
+    pub(crate) iso20022: Option<Iso20022Settings>,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
 
@@ -56,7 +58,14 @@ impl Api {
     pub(crate) fn new(client: Client, settings: &GatewaySettings) -> anyhow::Result<Arc<Self>> {
         let (names, running, plain, keyed, newest, is_stopping) = Default::default();
         let database = crate::database::open(&client, settings)?;
+        anyhow::ensure!(
+            matches!(client.access(), tributary_client::Access::Institution(_))
+                || settings.payee_checks.is_none() && settings.iso20022.is_none(),
+            "checks of payees and ISO 20022 need the certificate of a front-end"
+        );
         Ok(Arc::new(Self {
+            payee_checks: settings.payee_checks,
+            iso20022: settings.iso20022.clone(),
             texts: TextStore::new(&database, settings.texts_retention_days),
             index_settings: settings.index,
             alert_inbox: settings
@@ -98,6 +107,23 @@ impl Api {
     /// Whether an asset had an agent or one issuer a few seconds ago.
     pub fn has_schemes(&self) -> bool {
         self.has_schemes.load(Ordering::Relaxed)
+    }
+
+    /// The institution with this name or number, or why there is none. The registry is read only for one that
+    /// the gateway does not know yet. Names never change.
+    pub(crate) async fn institution(
+        &self,
+        client: &Client,
+        text: &str,
+    ) -> Result<Result<InstitutionId, String>, AskError> {
+        let known = || self.institutions.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Ok(found) = known().find(text) {
+            return Ok(Ok(found));
+        }
+        let names = InstitutionNames::read(client).await?;
+        let found = names.find(text);
+        *known() = names;
+        Ok(found)
     }
 
     /// Completes when the gateway begins to stop.

@@ -59,6 +59,8 @@ codes! {
     TooLarge "too_large" 413 NotAccepted "the body or batch is too large";
     NotJson "not_json" 415 NotAccepted "the body must be JSON";
     WrongState "wrong_state" 422 NotAccepted "its present state does not allow this";
+    PayeeNotMatched "payee_not_matched" 424 NotAccepted "the check of the payee has found no match";
+    NotApproved "not_approved" 424 NotAccepted "the payee's institution has not approved the payment";
     NotDelivered "not_delivered" 424 NotAccepted "the message has not reached a program of its addressee";
     Overloaded "overloaded" 429 NotAccepted "there is no room for it now";
     Unavailable "unavailable" 503 Unknown "the cluster cannot be used now";

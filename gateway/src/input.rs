@@ -25,6 +25,9 @@ pub struct JsonBody(Vec<u8>);
 /// As [`JsonBody`], for a request whose fields are all optional. No body counts as `{}`.
 pub struct OptionalBody(pub JsonBody);
 
+/// A body of any media type.
+pub struct RawBody(pub Vec<u8>);
+
 pub struct Query<T>(pub T);
 
 /// The one variable part of a path.
@@ -60,6 +63,14 @@ impl<S: Sync> FromRequest<S> for OptionalBody {
             return Ok(Self(JsonBody(b"{}".into())));
         }
         declared.map(|()| Self(body))
+    }
+}
+
+impl<S: Sync> FromRequest<S> for RawBody {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
+        Ok(Self(JsonBody::read_any(request).await?.0))
     }
 }
 

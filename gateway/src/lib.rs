@@ -47,9 +47,12 @@ mod room;
 mod wording;
 
 mod accounts;
+mod iso20022;
 mod join;
 mod names;
 mod parties;
+mod payees;
+mod responder;
 mod routes;
 mod stream_start;
 mod submit;

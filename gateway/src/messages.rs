@@ -120,6 +120,14 @@ impl TryFrom<ShownRepliedMessage> for RepliedMessage {
     }
 }
 
+pub(crate) fn reply(body: impl Into<Vec<u8>>) -> Reply {
+    Reply { is_refusal: false, body: body.into() }
+}
+
+pub(crate) fn refusal(reason: impl Into<Vec<u8>>) -> Reply {
+    Reply { is_refusal: true, body: reason.into() }
+}
+
 pub(crate) fn body_of(
     text: Option<String>,
     base64: Option<String>,

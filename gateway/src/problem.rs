@@ -6,10 +6,12 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use tributary_client::messages::MessageError;
 use tributary_client::{AskError, Epoch, OperationError, PaymentId};
 use utoipa::ToSchema;
 
 use crate::catalogue::{Code, ProblemType};
+use crate::payees::ShownPayeeCheck;
 use crate::payment::OtherLeg;
 use crate::policies::Rule;
 use crate::restore::Restore;
@@ -67,6 +69,10 @@ pub struct Document {
     /// For a policy's text that is wrong: its first 32 mistakes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mistakes: Option<Vec<Mistake>>,
+    /// For `payee_not_matched`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub payee_check: Option<ShownPayeeCheck>,
 }
 
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -100,6 +106,7 @@ impl Problem {
             resume,
             rule: None,
             mistakes: None,
+            payee_check: None,
         }))
     }
 
@@ -182,6 +189,16 @@ impl From<AskError> for Problem {
             AskError::LostCursor(lost) => Self::restored(&lost, &lost.epoch, &lost.resume),
             AskError::Unreachable { .. } => unanswered(Code::NoAnswer, &error),
             _ => unanswered(Code::Unavailable, &error),
+        }
+    }
+}
+
+impl From<MessageError> for Problem {
+    fn from(error: MessageError) -> Self {
+        match error {
+            MessageError::Overloaded { .. } => Code::Overloaded.because(error),
+            _ if error.may_have_arrived() => Code::NoAnswer.because(error),
+            _ => Code::NotDelivered.because(error),
         }
     }
 }

@@ -43,6 +43,19 @@ const METRICS: &[(&str, &str)] = &[
     ("tributary_gateway_open_hits", "Hits of screening that wait for a decision."),
     ("tributary_gateway_open_alerts", "Alerts that are not closed."),
     ("tributary_gateway_alert_failures_total", "Attempts to fetch alerts that have failed."),
+    ("tributary_gateway_payee_checks_total", "Other institutions' checks of payees, by result."),
+    (
+        "tributary_gateway_iso20022_messages_total",
+        "Messages from the institution's systems, by type.",
+    ),
+    (
+        "tributary_gateway_iso20022_open_orders",
+        "Orders that are pending, or not yet told to the payee's bank.",
+    ),
+    (
+        "tributary_gateway_iso20022_inbox_messages",
+        "Messages that the institution's systems have not taken.",
+    ),
     ("tributary_clearing_cover", "The institution's cover, in units of the currency."),
     ("tributary_clearing_position", "What the others owe it. A debt is negative."),
     ("tributary_clearing_headroom", "What it can still pay to other institutions."),

@@ -26,6 +26,7 @@ use crate::api::Api;
 use crate::clearing;
 use crate::health::Stage;
 use crate::limits::{CONNECTIONS_MAX, STOP_WAIT_MAX};
+use crate::responder::Responder;
 use crate::routes::Routes;
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
@@ -52,6 +53,7 @@ pub struct Gateway {
     connections: Arc<Semaphore>,
     api: Arc<Api>,
     routes: Arc<Routes>,
+    responders: Vec<Responder>,
 }
 
 impl Gateway {
@@ -80,7 +82,8 @@ impl Gateway {
         let routes = Arc::new(Routes::new(&api, pages(&api, settings)));
         api.chains.read_all(&api.client).await;
         let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Ok(Self { address: listener.local_addr()?, listener, tls, connections, api, routes })
+        let (address, responders) = (listener.local_addr()?, Responder::all(&api).await);
+        Ok(Self { listener, address, tls, connections, api, routes, responders })
     }
 
     pub(crate) fn stage(&self) -> Stage {
@@ -103,6 +106,9 @@ impl Gateway {
     async fn serve_until(self, mut stop: LocalBoxFuture<'_, ()>) {
         let (stopping, _) = watch::channel(());
         let mut tasks = background_tasks(&self.api);
+        for responder in self.responders {
+            tasks.spawn(responder.run(Arc::clone(&self.api)));
+        }
         // These end by themselves, once they have recorded their work and ended their leases.
         let mut finishing = JoinSet::new();
         finishing.spawn(webhooks::run(Arc::clone(&self.api)));
@@ -169,6 +175,7 @@ fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     tasks.spawn(crate::texts::run(Arc::clone(api)));
     tasks.spawn(crate::compliance::run(Arc::clone(api)));
     tasks.spawn(crate::compliance::fetch::run(Arc::clone(api)));
+    tasks.spawn(crate::iso20022::upkeep::run(Arc::clone(api)));
     tasks
 }
 

@@ -14,6 +14,7 @@
 //! allow = ["10.1.0.0/16"]
 //! ```
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -21,11 +22,14 @@ pub use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use tributary_database::index::Retention;
 use tributary_objects::Location;
+use tributary_reports::times::DAY_MS;
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 
 // The page of settings is generated from numbers in this crate.
 const INDEX_DAYS: u32 = 400;
 const INDEX_EVENTS_MAX: u64 = 100_000_000;
+const MISSES_PER_HOUR_MAX: u32 = 1_000;
+const ISO_TIMEOUT_SECONDS: u32 = 3_600;
 const _: () = assert!(
     INDEX_DAYS == Retention::DEFAULT.days && INDEX_EVENTS_MAX == Retention::DEFAULT.events_max
 );
@@ -80,6 +84,12 @@ pub struct GatewaySettings {
     /// Switches webhooks on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhooks: Option<WebhookSettings>,
+    /// Lets the gateway answer other institutions' checks of payees, from the display names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub payee_checks: Option<PayeeCheckSettings>,
+    /// Switches ISO 20022 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub iso20022: Option<Iso20022Settings>,
     /// The index of payments.
     #[serde(default, skip_serializing_if = "IndexSettings::is_default")]
     pub index: IndexSettings,
@@ -118,6 +128,38 @@ pub struct WebhookSettings {
     /// Networks that webhooks may reach beside the public addresses, also by plain HTTP.
     #[serde(default)]
     pub allow: Vec<IpNet>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct PayeeCheckSettings {
+    /// After so many checks without a match, an institution gets no answers for the rest of the hour.
+    pub misses_per_hour_max: u32,
+    /// With `true`, a match tells the payer to ask for an approval first.
+    pub needs_approval: bool,
+}
+
+impl Default for PayeeCheckSettings {
+    fn default() -> Self {
+        Self { misses_per_hour_max: MISSES_PER_HOUR_MAX, needs_approval: false }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Iso20022Settings {
+    /// The institution of each BIC or member id, such as `{ BRAVGB2L = "bravo" }`.
+    #[serde(default)]
+    pub agents: BTreeMap<String, String>,
+    /// For so long, the gateway tries to pay an order. If it is not set, it is 3,600. The most is 86,400.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout_seconds: Option<u32>,
+}
+
+impl Iso20022Settings {
+    pub(crate) fn timeout_ms(&self) -> u64 {
+        u64::from(self.timeout_seconds.unwrap_or(ISO_TIMEOUT_SECONDS)) * 1_000
+    }
 }
 
 fn default_webhooks() -> PathBuf {
@@ -165,6 +207,10 @@ impl Settings for GatewaySettings {
                 let reason = format!("it must be at least {least}");
                 return Err(SettingsError::Invalid { key: key.to_owned(), reason });
             }
+        }
+        if self.iso20022.as_ref().is_some_and(|it| !(1..=DAY_MS).contains(&it.timeout_ms())) {
+            let (key, reason) = ("iso20022.timeout_seconds", "it must be from 1 to 86400");
+            return Err(SettingsError::Invalid { key: key.to_owned(), reason: reason.to_owned() });
         }
         if self.https.is_some() || self.listen.ip().is_loopback() {
             return Ok(());

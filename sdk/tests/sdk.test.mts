@@ -182,6 +182,16 @@ test("a webhook replies to a message", async () => {
   assert.deepEqual([replied.reply.text, replied.message.id.length], ["HELLO", 32]);
 });
 
+test("only a matching name is paid", async () => {
+  const { name, currency } = await market("ts/address");
+  await api.createCustomer({ name: "ts-bob", currency, display_name: "Roberta Miller" });
+  const check = await api.checkPayee({ to: "ts-bob*1", payee_name: "Robert Miller" });
+  assert.deepEqual([check.result, check.name], ["close_match", "Roberta Miller"]);
+  const payment = { payer: name, to: "ts-bob*1", amount: 9n, currency };
+  await assert.rejects(api.pay("a", { ...payment, payee_name: "Jo Smith" }), { code: "payee_not_matched" });
+  assert.equal((await api.pay("a", { ...payment, payee_name: "Roberta Miller" })).amount, 9n);
+});
+
 test("holds, splits and refunds", async () => {
   const { name, currency, order, has } = await market("ts/holds");
   const other = await api.createMerchant({ name: "ts-other", currency });

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
 
 from tributary_api import Client, NotAcceptedError, verify_message_webhook
-from tributary_api.models import NewMessage
+from tributary_api.models import NewMessage, NewPayment
 
 api = Client(os.environ["API"], os.environ["API_KEY"])
 
@@ -40,3 +40,14 @@ class Messages(unittest.TestCase):
                 if time.monotonic() > deadline:
                     raise
         self.assertEqual((replied["reply"]["text"], len(replied["message"]["id"])), ("HELLO", 32))
+
+    def test_only_a_matching_name_is_paid(self) -> None:
+        api.create_customer({"name": "py-ann", "currency": "GBP"})
+        api.create_customer({"name": "py-bob", "currency": "GBP", "display_name": "Roberta Miller"})
+        api.pay("py-ann", {"kind": "issue", "payee": "py-ann", "amount": 9, "currency": "GBP"})
+        check = api.check_payee({"to": "py-bob*1", "payee_name": "Robert Miller"})
+        self.assertEqual((check["result"], check["name"]), ("close_match", "Roberta Miller"))
+        payment = NewPayment(payer="py-ann", to="py-bob*1", amount=9, currency="GBP")
+        with self.assertRaisesRegex(NotAcceptedError, "no match"):
+            api.pay("a", {**payment, "payee_name": "Jo Smith"})
+        self.assertEqual(api.pay("a", {**payment, "payee_name": "Roberta Miller"})["amount"], 9)

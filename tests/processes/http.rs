@@ -4,6 +4,7 @@
 
 mod access;
 mod alerts;
+mod bank;
 mod bft;
 mod clearing;
 mod database;
@@ -12,6 +13,7 @@ mod faults;
 mod http2;
 mod index;
 mod input;
+mod iso20022;
 mod keys;
 mod legs;
 mod marketplace;
@@ -20,6 +22,7 @@ mod observer;
 mod onboarding;
 mod orders;
 mod outage;
+mod payees;
 mod people;
 mod policies;
 mod records;

@@ -7,6 +7,7 @@
 pub mod access;
 pub mod alerts;
 pub mod index;
+pub mod iso20022;
 pub mod names;
 pub mod screening;
 pub mod texts;
@@ -22,6 +23,7 @@ mod folder;
 mod leases;
 mod location;
 mod migrations;
+mod payee_misses;
 mod pool;
 mod sql;
 

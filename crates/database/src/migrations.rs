@@ -6,7 +6,7 @@ use sqlx::{AnyConnection, AssertSqlSafe, SqlSafeStr as _};
 
 use crate::error::{Error, Result};
 
-pub(crate) const MIGRATIONS: [(&str, &str); 10] = [
+pub(crate) const MIGRATIONS: [(&str, &str); 11] = [
     ("base", include_str!("../migrations/1-base.sql")),
     ("names", include_str!("../migrations/2-names.sql")),
     ("texts", include_str!("../migrations/3-texts.sql")),
@@ -17,6 +17,7 @@ pub(crate) const MIGRATIONS: [(&str, &str); 10] = [
     ("text times", include_str!("../migrations/8-text-times.sql")),
     ("screening", include_str!("../migrations/9-screening.sql")),
     ("alerts", include_str!("../migrations/10-alerts.sql")),
+    ("between institutions", include_str!("../migrations/11-between-institutions.sql")),
 ];
 
 pub(crate) async fn run(connection: &mut AnyConnection, is_postgres: bool) -> Result<()> {

@@ -47,9 +47,22 @@ impl<W: Write> Xml<W> {
         path.rsplit('/').try_for_each(|name| self.0.write_event(Event::End(BytesEnd::new(name))))
     }
 
+    pub fn open_with<'a>(
+        &mut self,
+        name: &str,
+        attributes: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> io::Result<()> {
+        self.0.write_event(Event::Start(BytesStart::new(name).with_attributes(attributes)))
+    }
+
+    /// The text of the open element.
+    pub fn content(&mut self, text: &str) -> io::Result<()> {
+        self.0.write_event(Event::Text(BytesText::new(text)))
+    }
+
     pub fn text(&mut self, path: &str, text: &str) -> io::Result<()> {
         self.open(path)?;
-        self.0.write_event(Event::Text(BytesText::new(text)))?;
+        self.content(text)?;
         self.close(path)
     }
 

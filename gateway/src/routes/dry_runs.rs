@@ -91,7 +91,11 @@ pub async fn dry_run(
 ) -> Result<Json<DryRun>, Problem> {
     let mut request = body.object::<NewPayment>()?.with_key(key)?;
     request.id.get_or_insert_with(new_payment_id);
-    check(&caller, &request.prepare(&caller).await?).await
+    let submission = match request.to {
+        Some(_) => Box::pin(super::payees::prepare(request, &caller)).await?.0,
+        None => request.prepare(&caller).await?,
+    };
+    check(&caller, &submission).await
 }
 
 /// Check a hold without making it

@@ -1,12 +1,11 @@
 //! `POST /v1/messages`: sends a message to another institution, and waits for its reply.
 
-use std::sync::PoisonError;
-
 use axum::Json;
 use serde::Deserialize;
 use tributary_client::InstitutionId;
-use tributary_client::messages::{BODY_BYTES_MAX, Message, MessageError, MessageId, Topic};
-use tributary_reports::InstitutionNames;
+use tributary_client::messages::{
+    APPROVAL_TOPIC, BODY_BYTES_MAX, Message, MessageId, PAYEE_TOPIC, Topic,
+};
 use utoipa::ToSchema;
 
 use crate::api_keys::Scope;
@@ -46,6 +45,9 @@ pub async fn send_message(
 ) -> Result<Json<ShownRepliedMessage>, Problem> {
     caller.require(Scope::Messages)?;
     let NewMessage { to, topic, id, text, base64 } = body.object()?;
+    if [PAYEE_TOPIC, APPROVAL_TOPIC, crate::iso20022::TOPIC].contains(&topic.0.as_str()) {
+        caller.require(Scope::Pay)?;
+    }
     let body = body_of(text, base64).map_err(|rule| Code::InvalidRequest.because(rule))?;
     if body.len() > BODY_BYTES_MAX {
         return Err(Code::TooLarge.because(format!("a message has at most {BODY_BYTES_MAX} bytes")));
@@ -53,22 +55,12 @@ pub async fn send_message(
     let client = caller.client();
     let draft = client.messages().draft(addressee(&caller, &to).await?, topic.0, body);
     let message = Message { id: id.map_or(draft.id, |it| it.0), ..draft };
-    let replied = client.messages().send(message).await.map_err(|error| match error {
-        MessageError::Overloaded { .. } => Code::Overloaded.because(error),
-        _ if error.may_have_arrived() => Code::NoAnswer.because(error),
-        _ => Code::NotDelivered.because(error),
-    })?;
+    let replied = client.messages().send(message).await?;
     Ok(Json(replied.into()))
 }
 
-/// The registry is read only for an institution that the gateway does not know yet. Names never change.
-async fn addressee(caller: &Caller, text: &str) -> Result<InstitutionId, Problem> {
-    let known = || caller.api.institutions.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Ok(found) = known().find(text) {
-        return Ok(found);
-    }
-    let names = InstitutionNames::read(&caller.client()).await?;
-    let found = names.find(text);
-    *known() = names;
+/// `text` is from the field `to`.
+pub async fn addressee(caller: &Caller, text: &str) -> Result<InstitutionId, Problem> {
+    let found = caller.api.institution(&caller.client(), text).await?;
     found.map_err(|rule| Code::InvalidRequest.because(rule).at("to"))
 }

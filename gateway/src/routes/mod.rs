@@ -5,6 +5,8 @@ mod payments;
 mod batches;
 mod dry_runs;
 mod holds;
+mod iso20022;
+mod payees;
 mod refunds;
 pub mod signers;
 mod splits;
@@ -101,6 +103,8 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .merge(hits::described())
         .merge(alerts::described())
         .routes(routes!(messages::send_message))
+        .routes(routes!(payees::check_payee))
+        .merge(iso20022::described())
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

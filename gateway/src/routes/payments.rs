@@ -11,10 +11,12 @@ use tributary_client::{
     PaymentId, Reference, new_payment_id, reference_of,
 };
 use tributary_database::texts::{Description, Metadata};
+use tributary_reports::payees::Address;
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
 use super::batches::{self, BatchResults};
+use super::payees;
 use super::signers::PaymentSignatures;
 use crate::accounts::Account;
 use crate::api::Api;
@@ -34,17 +36,24 @@ pub const PATH: &str = "/v1/payments";
 #[schema(example = json!({"payer": "c1", "payee": "m1", "amount": "250", "currency": "GBP"}))]
 pub struct NewPayment {
     #[serde(default)]
-    kind: Kind,
+    pub(super) kind: Kind,
     /// A name or an id. An `issue` has none.
     #[schema(value_type = Option<String>)]
-    payer: Option<Parsed<Account>>,
+    pub(super) payer: Option<Parsed<Account>>,
     /// Whose name `payer` is. It matters for a `transfer` and a `redeem`: the default is `customer`.
-    payer_type: Option<AccountType>,
+    pub(super) payer_type: Option<AccountType>,
     /// A name or an id. A `redeem` has none.
     #[schema(value_type = Option<String>)]
-    payee: Option<Parsed<Account>>,
+    pub(super) payee: Option<Parsed<Account>>,
     /// Whose name `payee` is. It matters for a `transfer` and an `issue`: the default is `customer`.
-    payee_type: Option<AccountType>,
+    pub(super) payee_type: Option<AccountType>,
+    /// In place of `payee` and `kind`: an address such as `bob*bravo`. The payment is made only if
+    /// `payee_name` matches. A customer pays, and not in a batch.
+    #[schema(value_type = Option<String>, max_length = 255)]
+    pub(super) to: Option<Box<Parsed<Address>>>,
+    /// Only with `to`.
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
+    pub(super) payee_name: Option<Box<Text>>,
     /// In minor units.
     #[schema(value_type = String, pattern = "^[0-9]+$")]
     amount: Amount,
@@ -120,7 +129,11 @@ pub async fn create_payment(
     }
     let payment = body.object::<NewPayment>()?.with_key(key)?;
     drop(body);
-    Ok(payment.prepare(&caller).await?.send(&caller).await?.submitted())
+    let submission = match payment.to {
+        Some(_) => Box::pin(payees::prepare_approved(payment, &caller)).await?,
+        None => payment.prepare(&caller).await?,
+    };
+    Ok(submission.send(&caller).await?.submitted())
 }
 
 /// [`create_payment`], for a request without a query.
@@ -151,6 +164,10 @@ impl NewPayment {
     }
 
     pub async fn prepare(&self, caller: &Caller) -> Result<Submission, Problem> {
+        if self.to.is_some() || self.payee_name.is_some() {
+            let rule = "`to` and `payee_name` come together, and not in a batch";
+            return Err(Code::InvalidRequest.because(rule).at("to"));
+        }
         let identity = Identity::new(self.id, self.idempotency_key.clone())?;
         let (payer, payee) = self.parties();
         caller.require(scope(self.kind, payer))?;

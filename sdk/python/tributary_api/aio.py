@@ -68,6 +68,10 @@ class AsyncClient(AsyncCalls):
         body = {**message, "id": message.get("id") or uuid4().hex}
         return cast(m.RepliedMessage, await self._send(target("POST /v1/messages"), body))
 
+    async def check_payee(self, check: m.NewPayeeCheck) -> m.PayeeCheck:
+        """Read `result`. `pay` makes the same check for a payment with `to` and `payee_name`."""
+        return cast(m.PayeeCheck, await self._send(target("POST /v1/payee-checks"), check))
+
     async def create_customer(self, customer: m.NewCustomer) -> m.Opened:
         return cast(m.Opened, await self._send(target("POST /v1/customers"), customer))
 

@@ -68,6 +68,10 @@ class Client(Calls):
         body = {**message, "id": message.get("id") or uuid4().hex}
         return cast(m.RepliedMessage, self._send(target("POST /v1/messages"), body))
 
+    def check_payee(self, check: m.NewPayeeCheck) -> m.PayeeCheck:
+        """Read `result`. `pay` makes the same check for a payment with `to` and `payee_name`."""
+        return cast(m.PayeeCheck, self._send(target("POST /v1/payee-checks"), check))
+
     def create_customer(self, customer: m.NewCustomer) -> m.Opened:
         return cast(m.Opened, self._send(target("POST /v1/customers"), customer))
 

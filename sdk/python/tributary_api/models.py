@@ -347,6 +347,21 @@ InstitutionList = TypedDict("InstitutionList", {
     "data": 'list[Institution]',
 })
 
+Iso20022Inbox = TypedDict("Iso20022Inbox", {
+    "data": 'list[Iso20022Message]',
+})
+
+Iso20022Message = TypedDict("Iso20022Message", {
+    "account": 'str',
+    "document": 'str',
+    "from": 'int',
+    "id": 'str',
+    "payment": NotRequired['str | None'],
+    "received": 'int',
+    "type": 'str',
+    "uetr": 'str',
+})
+
 KeyUse = TypedDict("KeyUse", {
     "code": 'str',
     "id": 'str',
@@ -582,6 +597,11 @@ NewOrder = TypedDict("NewOrder", {
     "to": NotRequired['str | None'],
 })
 
+NewPayeeCheck = TypedDict("NewPayeeCheck", {
+    "payee_name": 'str',
+    "to": 'str',
+})
+
 NewPayment = TypedDict("NewPayment", {
     "amount": 'int',
     "approval": NotRequired['PaymentSignatures | None'],
@@ -596,10 +616,12 @@ NewPayment = TypedDict("NewPayment", {
     "metadata": NotRequired['dict[str, str] | None'],
     "owner_signature": NotRequired['str | None'],
     "payee": NotRequired['str | None'],
+    "payee_name": NotRequired['str | None'],
     "payee_type": NotRequired['AccountType | None'],
     "payer": NotRequired['str | None'],
     "payer_type": NotRequired['AccountType | None'],
     "reference": NotRequired['str | None'],
+    "to": NotRequired['str | None'],
 })
 
 NewPayments: TypeAlias = 'NewPayment | list[NewPayment]'
@@ -623,11 +645,15 @@ NewRefund = TypedDict("NewRefund", {
     "customer": NotRequired['str | None'],
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
     "metadata": NotRequired['dict[str, str] | None'],
+    "owner_signature": NotRequired['str | None'],
     "payment": 'str',
     "reference": NotRequired['str | None'],
     "refunded_before": NotRequired['int | None'],
+    "returned_by": NotRequired['str | None'],
 })
 
 NewRelease = TypedDict("NewRelease", {
@@ -751,6 +777,14 @@ PartyDetails = TypedDict("PartyDetails", {
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
     "name": NotRequired['str | None'],
+})
+
+PayeeCheck = TypedDict("PayeeCheck", {
+    "account": NotRequired['str | None'],
+    "name": NotRequired['str | None'],
+    "needs_approval": NotRequired['bool | None'],
+    "reason": NotRequired['str | None'],
+    "result": 'str',
 })
 
 Payment = TypedDict("Payment", {
@@ -900,6 +934,7 @@ Problem = TypedDict("Problem", {
     "id": NotRequired['str | None'],
     "mistakes": NotRequired['list[Mistake] | None'],
     "other_legs": NotRequired['list[OtherLeg] | None'],
+    "payee_check": NotRequired['PayeeCheck'],
     "restore": NotRequired['Restore'],
     "resume": NotRequired['str | None'],
     "rule": NotRequired['PolicyRule'],
@@ -1259,6 +1294,10 @@ GetIdempotencyKeyQuery = TypedDict("GetIdempotencyKeyQuery", {
     "payee_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
+ListIso20022InboxQuery = TypedDict("ListIso20022InboxQuery", {
+    "limit": NotRequired['int'],
+})
+
 ListMerchantsQuery = TypedDict("ListMerchantsQuery", {
     "search": NotRequired['str'],
     "metadata": NotRequired['str'],
@@ -1390,4 +1429,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

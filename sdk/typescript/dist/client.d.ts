@@ -30,6 +30,8 @@ export declare class Client {
     dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun>;
     /** Resolves to the reply, which can be a refusal. Without an `id`, the message gets a new one. */
     sendMessage(message: m.NewMessage): Promise<m.RepliedMessage>;
+    /** Read `result`. `pay` makes the same check for a payment with `to` and `payee_name`. */
+    checkPayee(check: m.NewPayeeCheck): Promise<m.PayeeCheck>;
     createCustomer(customer: m.NewCustomer): Promise<m.Opened>;
     getSigners(customer: string): Promise<m.CustomerSigners>;
     changeSigners(customer: string, order: m.NewSignersOrder): Promise<m.CustomerSigners>;

@@ -95,6 +95,10 @@ export class Client {
         const id = message.id ?? randomBytes(16).toString("hex");
         return this.#send({ ...target("POST /v1/messages"), body: { ...message, id } });
     }
+    /** Read `result`. `pay` makes the same check for a payment with `to` and `payee_name`. */
+    async checkPayee(check) {
+        return this.#send({ ...target("POST /v1/payee-checks"), body: check });
+    }
     async createCustomer(customer) {
         return this.#send({ ...target("POST /v1/customers"), body: customer });
     }

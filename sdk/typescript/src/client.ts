@@ -104,6 +104,11 @@ export class Client {
     return this.#send({ ...target("POST /v1/messages"), body: { ...message, id } });
   }
 
+  /** Read `result`. `pay` makes the same check for a payment with `to` and `payee_name`. */
+  async checkPayee(check: m.NewPayeeCheck): Promise<m.PayeeCheck> {
+    return this.#send({ ...target("POST /v1/payee-checks"), body: check });
+  }
+
   async createCustomer(customer: m.NewCustomer): Promise<m.Opened> {
     return this.#send({ ...target("POST /v1/customers"), body: customer });
   }

@@ -130,6 +130,7 @@ fn default(
         None | Some("") => match outer.as_str() {
             "Option" => NONE,
             "Vec" => "[]",
+            "BTreeMap" => "{}",
             "bool" => "false",
             "EngineKind" => "\"raft\"",
             "u8" | "u16" | "u32" | "u64" | "usize" => "0",

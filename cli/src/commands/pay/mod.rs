@@ -1,6 +1,7 @@
 //! `pay`: one payment between two names, or a split. The modules have the other commands that move
 //! or reserve money.
 
+mod by_address;
 mod dry_run;
 pub mod hold;
 pub mod refund;
@@ -20,8 +21,10 @@ use tributary_client::{
     AccountClass, AmountText, AssetCode, AssetId, Client, Done, Leg, Order, PayError, PaymentDraft,
     Request, SPLIT_LEGS_MAX, TimeMs,
 };
+use tributary_reports::payees::Address;
 use tributary_reports::texts::SentTexts;
 
+use self::by_address::AddressedPayment;
 use self::submission::{Prepared, Submission, SubmitOptions};
 use crate::exit::{WrongUsage, tell};
 use crate::names::{self, Found, HurriedLabels, ISSUER, Name, Party, PartyType};
@@ -33,11 +36,18 @@ pub struct PayArguments {
     /// The payer: a name or an id.
     from: Name,
     /// The payee: a name, INSTITUTION/MERCHANT, or an id. Or several merchants with their amounts,
-    /// paid all or none: shop=9.00,platform=1.00.
+    /// paid all or none: shop=9.00,platform=1.00. With --to, the amount stands here.
     to: String,
     /// With exactly the currency's decimals (2.50), or in minor units (250).
     #[arg(allow_hyphen_values = true)]
     amount: Option<AmountText>,
+    /// Pay an address such as 'bob*bravo', if its institution confirms --name.
+    #[arg(long = "to", value_name = "ADDRESS", requires = "name")]
+    #[arg(conflicts_with_all = ["amount", "order", "payer_type", "payee_type"])]
+    address: Option<Address>,
+    /// The name of the party at that address.
+    #[arg(long, requires = "address")]
+    name: Option<String>,
     /// The currency, if not that of the payer.
     #[arg(long, visible_alias = "currency", value_parser = names::parse_currency)]
     asset: Option<AssetCode>,
@@ -67,6 +77,13 @@ const SPLIT_RULE: &str = "in a split, a customer pays merchants";
 type TypedLeg = (Name, AmountText);
 
 pub async fn run(root: &Path, arguments: &PayArguments, format: Format) -> Result<ExitCode> {
+    if let PayArguments {
+        from, to, address: Some(address), name: Some(name), asset, options, ..
+    } = arguments
+    {
+        let payment = AddressedPayment { from, address, name, amount: to, asset: *asset, options };
+        return Box::pin(by_address::run(root, payment, format)).await;
+    }
     let legs = typed_legs(arguments).map_err(|error| WrongUsage(format!("{error:#}")))?;
     let submission = Submission {
         order: arguments.order.as_deref(),

@@ -19,6 +19,7 @@
 //! # }
 //! ```
 
+mod payees;
 mod repetitions;
 mod subscription;
 
@@ -29,6 +30,9 @@ pub use tributary_wire::messages::{
 };
 use tributary_wire::messages::{MessageRequest, check_body};
 
+pub use self::payees::{
+    APPROVAL_TOPIC, ApprovalQuestion, NotApproved, PAYEE_TOPIC, PayeeCheck, PayeeQuestion,
+};
 pub use self::subscription::{Incoming, Subscription};
 use crate::{Client, Hash, InstitutionId};
 

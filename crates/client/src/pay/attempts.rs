@@ -41,10 +41,8 @@ impl Attempts {
         self.key(self.count)
     }
 
-    /// Users must not take these keys. HTTP allows no text this long, and a command line no NUL.
     fn key(&self, number: u64) -> Key {
-        let text = format!("{}{} {number}", "\0".repeat(512), self.name);
-        Key::new(&text).expect("the text is not empty")
+        Key::reserved(&format!("{} {number}", self.name))
     }
 }
 

@@ -40,6 +40,13 @@ impl Key {
         Ok(Self(CallerKey::new(text, millis(KEY_KEPT_MIN))))
     }
 
+    /// A key that no user can take: HTTP allows no text this long, and a command line no NUL.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reserved(name: &str) -> Self {
+        Self::new(&("\0".repeat(512) + name)).expect("the text is not empty")
+    }
+
     /// The same key, which the chain also finds if it was first used as this other text. The
     /// gateway so makes one key of `k` and `"k"`.
     ///

@@ -19,6 +19,7 @@ impl Database {
     /// Erases what was submitted under an id, with its other legs and its repetitions. `recorded` are
     /// the ledger's payments with that id. Returns whether the id is known.
     pub async fn erase_payment_texts(&self, id: PaymentId, recorded: &[Subject]) -> Result<bool> {
+        let had_document = self.erase_iso_documents(|| sql!("payment = ?", id)).await?;
         let mut transaction = self.begin().await?;
         transaction.lock(LOCK).await?;
         let mut keys: BTreeSet<_> = recorded.iter().map(Subject::reference_key).collect();
@@ -31,7 +32,7 @@ impl Database {
             let submissions = with_repetitions(&mut transaction, row.get(3)?).await?;
             erase_submissions(&mut transaction, &submissions).await?;
         }
-        let is_known = !keys.is_empty();
+        let is_known = had_document || !keys.is_empty();
         keys.retain(ReferenceKey::may_have_text);
         for key in keys {
             let statement = sql!(references::INSERT).and(key.values(None, None)).and(sql!(
@@ -57,7 +58,7 @@ impl Database {
                 after = self.erase_some_references(whose, customer, last).await?;
             }
         }
-        Ok(())
+        self.erase_iso_documents(|| sql!("account = ?", customer)).await.map(drop)
     }
 
     /// Returns whether there may be more.

@@ -6,6 +6,7 @@ mod access;
 mod alerts;
 mod base;
 mod index;
+mod iso20022;
 mod names;
 mod screening;
 mod texts;

@@ -22,6 +22,7 @@ fn a_webhook_answers_messages_and_another_gateway_takes_over() {
     api.key.clone_from(&key);
     let send = |api: &Api, change| api.post(MESSAGES, "", &with(message.clone(), &change));
     send(&api, json!({})).has_problem(424, "not_delivered");
+    send(&api, json!({"topic": "payee.verify"})).has_problem(403, "forbidden");
     send(&api, json!({"to": "zulu"})).blames("to", "zulu");
     send(&api, json!({"topic": "two words"})).blames("topic", "without blanks");
     send(&api, json!({"base64": "AA=="})).has_problem(400, "invalid_request");

@@ -1,0 +1,206 @@
+//! The ISO 20022 orders of the institution's own systems, and the messages that wait for those systems.
+//!
+//! The row of an order binds its id to its first content, and decides once whether it may go to the ledger. Only the
+//! ledger knows whether it is paid.
+
+use tributary_types::{AccountId, InstitutionId, PaymentId, TimeMs};
+
+use crate::sql::{Row, Sql, sql};
+use crate::{Database, Error, Result};
+
+const ORDERS: &str =
+    "SELECT id, received, content, account, document, payee, rejection, due FROM iso_orders";
+const INBOX: &str =
+    "SELECT id, received, kind, uetr, sender, account, payment, document, payer FROM iso_inbox";
+/// Other writers wait for each statement.
+const STATEMENT_ROWS_MAX: u32 = 1_000;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OrderRow {
+    pub id: String,
+    pub received: TimeMs,
+    /// What the gateway has made of the order, as JSON. It never changes.
+    pub content: String,
+    /// The one that pays, if it exists.
+    pub account: Option<AccountId>,
+    /// `None` once it is erased.
+    pub document: Option<String>,
+    /// It is set once, and not after a `rejection`. An order goes to the ledger only while it has this alone.
+    pub payee: Option<AccountId>,
+    pub rejection: Option<String>,
+    /// When a gateway should work on it next. `None` once it is finished.
+    pub due: Option<TimeMs>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InboxRow {
+    pub id: String,
+    pub received: TimeMs,
+    /// Such as `pacs.008.001.08`.
+    pub kind: String,
+    pub uetr: String,
+    pub sender: InstitutionId,
+    /// The own account that it is about.
+    pub account: AccountId,
+    pub payment: Option<PaymentId>,
+    /// That of `payment`, if another institution has made it.
+    pub payer: Option<AccountId>,
+    /// `None` once it is taken or erased. The row stays, so that the message does not come again.
+    pub document: Option<String>,
+}
+
+impl Database {
+    /// Returns the row that has this id: an earlier one, or `new`.
+    pub async fn bind_iso_order(&self, new: &OrderRow) -> Result<OrderRow> {
+        let OrderRow { id, received, content, account, document, payee, rejection, due } = new;
+        let insert =
+            "INSERT INTO iso_orders VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL) ON CONFLICT DO NOTHING";
+        let insert = sql!(insert, id, received, content, account, document, payee, rejection, due);
+        if self.execute(insert).await? == 1 { Ok(new.clone()) } else { self.bound_order(id).await }
+    }
+
+    /// Sets the payee or the rejection, unless the order has one of them. Returns the row as it is then.
+    pub async fn decide_iso_order(
+        &self,
+        id: &str,
+        decision: Result<AccountId, &str>,
+    ) -> Result<OrderRow> {
+        let update = "UPDATE iso_orders SET payee = ?, rejection = ? \
+                      WHERE id = ? AND payee IS NULL AND rejection IS NULL";
+        self.execute(sql!(update, decision.ok(), decision.err(), id)).await?;
+        self.bound_order(id).await
+    }
+
+    /// For an order that can no longer be paid, also if it has a payee.
+    pub async fn reject_iso_order(&self, id: &str, rejection: &str) -> Result<()> {
+        let update = "UPDATE iso_orders SET rejection = ? WHERE id = ? AND rejection IS NULL";
+        self.execute(sql!(update, rejection, id)).await.map(drop)
+    }
+
+    pub async fn iso_order(&self, id: &str) -> Result<Option<OrderRow>> {
+        let row = self.row(Sql::new(ORDERS).and(sql!("WHERE id = ?", id))).await?;
+        row.as_ref().map(read_order).transpose()
+    }
+
+    /// The longest overdue first.
+    pub async fn due_iso_orders(&self, now: TimeMs, limit: u32) -> Result<Vec<OrderRow>> {
+        let query = Sql::new(ORDERS).and(sql!("WHERE due <= ? ORDER BY due LIMIT ?", now, limit));
+        self.rows(query).await?.iter().map(read_order).collect()
+    }
+
+    /// `true` for only one of the gateways that have read this row.
+    pub async fn postpone_iso_order(&self, row: &OrderRow, due: TimeMs) -> Result<bool> {
+        let update =
+            sql!("UPDATE iso_orders SET due = ? WHERE id = ? AND due = ?", due, row.id, row.due);
+        Ok(self.execute(update).await? == 1)
+    }
+
+    /// `payment` only lets an erasure find the row.
+    pub async fn finish_iso_order(&self, id: &str, payment: Option<PaymentId>) -> Result<()> {
+        let update =
+            sql!("UPDATE iso_orders SET due = NULL, payment = ? WHERE id = ?", payment, id);
+        self.execute(update).await.map(drop)
+    }
+
+    /// Unfinished orders, and messages in the inbox. Each is counted up to `most`.
+    pub async fn open_iso_rows(&self, most: u32) -> Result<[u32; 2]> {
+        let query = "SELECT (SELECT count(*) FROM (SELECT 1 FROM iso_orders WHERE due IS NOT NULL LIMIT ?) AS o), \
+                     (SELECT count(*) FROM (SELECT 1 FROM iso_inbox WHERE document IS NOT NULL LIMIT ?) AS i)";
+        let row = self.row(sql!(query, most, most)).await?;
+        row.map_or(Ok([0; 2]), |row| Ok([row.get(0)?, row.get(1)?]))
+    }
+
+    /// Takes each id once.
+    pub async fn add_to_iso_inbox(&self, new: &InboxRow) -> Result<()> {
+        let InboxRow { id, received, kind, uetr, sender, account, payment, payer, document } = new;
+        let insert =
+            "INSERT INTO iso_inbox VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
+        let insert =
+            sql!(insert, id, received, kind, uetr, sender.get(), account, payment, payer, document);
+        self.execute(insert).await.map(drop)
+    }
+
+    /// The oldest that are not taken.
+    pub async fn iso_inbox(&self, limit: u32) -> Result<Vec<InboxRow>> {
+        let wanted = sql!("WHERE document IS NOT NULL ORDER BY received, id LIMIT ?", limit);
+        self.rows(Sql::new(INBOX).and(wanted)).await?.iter().map(read_inbox).collect()
+    }
+
+    /// The messages of one kind about a transfer, the oldest first. They include those that are taken.
+    pub async fn iso_messages(&self, uetr: &str, kind: &str) -> Result<Vec<InboxRow>> {
+        let wanted = sql!("WHERE uetr = ? AND kind = ? ORDER BY received, id", uetr, kind);
+        self.rows(Sql::new(INBOX).and(wanted)).await?.iter().map(read_inbox).collect()
+    }
+
+    /// How many of this sender are not taken, up to `most`.
+    pub async fn unread_iso_messages(&self, sender: InstitutionId, most: u32) -> Result<u32> {
+        let query = "SELECT count(*) FROM (SELECT 1 FROM iso_inbox WHERE document IS NOT NULL AND sender = ? LIMIT ?) AS i";
+        self.row(sql!(query, sender.get(), most)).await?.map_or(Ok(0), |row| row.get(0))
+    }
+
+    /// `false` if no message has had this id.
+    pub async fn take_from_iso_inbox(&self, id: &str) -> Result<bool> {
+        Ok(self.execute(sql!("UPDATE iso_inbox SET document = NULL WHERE id = ?", id)).await? == 1)
+    }
+
+    /// Removes some of the rows from before this time. Returns whether there may be more.
+    pub async fn remove_iso_rows(&self, before: TimeMs) -> Result<bool> {
+        let mut has_more = false;
+        for delete in [
+            "DELETE FROM iso_orders WHERE id IN (SELECT id FROM iso_orders WHERE received < ? LIMIT ?)",
+            "DELETE FROM iso_inbox WHERE id IN (SELECT id FROM iso_inbox WHERE received < ? LIMIT ?)",
+        ] {
+            has_more |= self.execute(sql!(delete, before, STATEMENT_ROWS_MAX)).await? > 0;
+        }
+        Ok(has_more)
+    }
+
+    /// `whose` is a condition on `account` or `payment`. Returns whether a document was erased.
+    pub(crate) async fn erase_iso_documents(&self, whose: impl Fn() -> Sql) -> Result<bool> {
+        let mut has_erased = false;
+        for update in [
+            "UPDATE iso_orders SET document = NULL WHERE id IN (SELECT id FROM iso_orders",
+            "UPDATE iso_inbox SET document = NULL WHERE id IN (SELECT id FROM iso_inbox",
+        ] {
+            let some = || {
+                let wanted = sql!("WHERE document IS NOT NULL AND").and(whose());
+                sql!(update).and(wanted).and(sql!("LIMIT ?)", STATEMENT_ROWS_MAX))
+            };
+            while self.execute(some()).await? > 0 {
+                has_erased = true;
+            }
+        }
+        Ok(has_erased)
+    }
+
+    async fn bound_order(&self, id: &str) -> Result<OrderRow> {
+        self.iso_order(id).await?.ok_or_else(|| Error::Failed(format!("the order {id} is gone")))
+    }
+}
+
+fn read_order(row: &Row) -> Result<OrderRow> {
+    Ok(OrderRow {
+        id: row.get(0)?,
+        received: row.get(1)?,
+        content: row.get(2)?,
+        account: row.optional(3)?,
+        document: row.optional(4)?,
+        payee: row.optional(5)?,
+        rejection: row.optional(6)?,
+        due: row.optional(7)?,
+    })
+}
+
+fn read_inbox(row: &Row) -> Result<InboxRow> {
+    Ok(InboxRow {
+        id: row.get(0)?,
+        received: row.get(1)?,
+        kind: row.get(2)?,
+        uetr: row.get(3)?,
+        sender: InstitutionId::new(row.get(4)?),
+        account: row.get(5)?,
+        payment: row.optional(6)?,
+        document: row.optional(7)?,
+        payer: row.optional(8)?,
+    })
+}

@@ -1,0 +1,110 @@
+//! Orders of ISO 20022, their inbox, and the misses of checks.
+
+use futures_util::future::join;
+use tributary_database::Database;
+use tributary_database::iso20022::{InboxRow, OrderRow};
+use tributary_types::{AccountId, AssetId, ChainId, InstitutionId, PaymentId, TimeMs};
+
+const TIME: TimeMs = TimeMs::new(1_000);
+const BANK: InstitutionId = InstitutionId::new(1);
+
+fn account() -> AccountId {
+    AccountId::issuer(BANK, AssetId::new(1), ChainId::new(1))
+}
+
+fn order(id: &str, content: &str) -> OrderRow {
+    OrderRow {
+        id: id.to_owned(),
+        received: TIME,
+        content: content.to_owned(),
+        account: Some(account()),
+        document: Some("names".to_owned()),
+        payee: None,
+        rejection: None,
+        due: Some(TIME),
+    }
+}
+
+#[test]
+fn an_order_is_bound_once_decided_once_and_worked_on_by_one_gateway() {
+    crate::on_both(async |db: Database| {
+        let (one, other) =
+            join(db.bind_iso_order(&order("a", "1")), db.bind_iso_order(&order("a", "2"))).await;
+        let bound = one.unwrap();
+        assert_eq!(bound, other.unwrap());
+        let (one, other) =
+            join(db.decide_iso_order("a", Ok(account())), db.decide_iso_order("a", Err("no")))
+                .await;
+        let decided = one.unwrap();
+        assert!(
+            decided == other.unwrap() && decided.payee.is_some() != decided.rejection.is_some()
+        );
+
+        assert_eq!(db.due_iso_orders(TIME, 9).await.unwrap(), [decided]);
+        let postpone = || db.postpone_iso_order(&bound, TIME.plus_ms(1));
+        let (one, other) = join(postpone(), postpone()).await;
+        assert_ne!(one.unwrap(), other.unwrap());
+        assert_eq!(db.due_iso_orders(TIME, 9).await.unwrap(), []);
+        assert_eq!(db.open_iso_rows(9).await.unwrap(), [1, 0]);
+
+        db.bind_iso_order(&OrderRow { payee: Some(account()), due: None, ..order("b", "1") })
+            .await
+            .unwrap();
+        for rejection in ["first", "second"] {
+            db.reject_iso_order("b", rejection).await.unwrap();
+        }
+        assert_eq!(db.iso_order("b").await.unwrap().unwrap().rejection.as_deref(), Some("first"));
+
+        let payment = PaymentId::new(TIME, [1; 10]);
+        db.finish_iso_order("a", Some(payment)).await.unwrap();
+        assert!(db.erase_payment_texts(payment, &[]).await.unwrap());
+        let again = db.bind_iso_order(&bound).await.unwrap();
+        assert_eq!((again.document, again.due), (None, None));
+        assert!(!db.remove_iso_rows(TIME).await.unwrap());
+        assert!(db.remove_iso_rows(TIME.plus_ms(1)).await.unwrap());
+        assert_eq!(db.iso_order("a").await.unwrap(), None);
+    });
+}
+
+#[test]
+fn a_message_that_is_taken_or_erased_does_not_come_again() {
+    crate::on_both(async |db: Database| {
+        let [first, second] = ["a", "b"].map(|id| InboxRow {
+            id: id.to_owned(),
+            received: TIME,
+            kind: "pacs".to_owned(),
+            uetr: "u".to_owned(),
+            sender: BANK,
+            account: account(),
+            payment: None,
+            payer: None,
+            document: Some("names".to_owned()),
+        });
+        db.add_to_iso_inbox(&first).await.unwrap();
+        assert!(
+            db.take_from_iso_inbox("a").await.unwrap()
+                && !db.take_from_iso_inbox("b").await.unwrap()
+        );
+        for row in [&first, &second] {
+            db.add_to_iso_inbox(row).await.unwrap();
+        }
+        assert_eq!(db.iso_inbox(9).await.unwrap(), [second]);
+        assert_eq!(db.unread_iso_messages(BANK, 9).await.unwrap(), 1);
+        db.erase_customer_texts(account(), TIME).await.unwrap();
+        assert_eq!(db.iso_inbox(9).await.unwrap(), []);
+        assert_eq!(db.iso_messages("u", "pacs").await.unwrap().len(), 2);
+    });
+}
+
+#[test]
+fn misses_count_for_their_hour_and_a_late_clock_forgets_none() {
+    crate::on_both(async |db: Database| {
+        let later = TIME.plus_ms(3_600_000);
+        for (time, expected) in [(TIME, 1), (TIME, 2), (later, 1), (TIME, 2), (later, 3)] {
+            db.count_payee_miss(BANK, time).await.unwrap();
+            assert_eq!(db.payee_misses(BANK, time).await.unwrap(), expected);
+        }
+        assert_eq!(db.payee_misses(BANK, later.plus_ms(3_600_000)).await.unwrap(), 0);
+        assert_eq!(db.payee_misses(InstitutionId::new(2), later).await.unwrap(), 0);
+    });
+}

@@ -1,0 +1,197 @@
+//! Takes the transactions of a pacs.008 or a pacs.004: checks all, binds each to its id, and then pays.
+
+use tributary_client::{AccountId, InstitutionId, Payment, TimeMs, fingerprint, wall_clock};
+use tributary_database::Error;
+use tributary_database::iso20022::{InboxRow, OrderRow};
+use tributary_reports::iso20022::{
+    Order, OrderDetails, Original, Rejection, Status, TransferParties,
+};
+use tributary_reports::times::{DAY_MS, iso};
+use tributary_types::millis;
+
+use super::orders::{Content, Plan, StoredOrder, to_give_back};
+use super::{AGE_MS_MAX, arrival, hash_of, institution_of};
+use crate::accounts::Account;
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::problem::Problem;
+use crate::settings::Iso20022Settings;
+
+/// A rejection is bound like any order, so that no repetition pays what was rejected.
+type Planned<T> = Result<Result<T, Rejection>, Problem>;
+
+struct Parties {
+    account: AccountId,
+    peer: InstitutionId,
+    /// For a return: the transfer.
+    returned: Option<Payment>,
+}
+
+/// No order is bound unless all are checked. If the database fails after that, the bound ones are paid later.
+pub async fn take(
+    caller: &Caller,
+    settings: &Iso20022Settings,
+    orders: Vec<Order>,
+) -> Result<Vec<(Original, Status)>, Problem> {
+    let (api, client, deadline) = (&caller.api, caller.client(), caller.deadline());
+    let mut rows = Vec::with_capacity(orders.len());
+    for order in &orders {
+        rows.push(row_of(caller, settings, order).await?);
+    }
+    let mut all = Vec::with_capacity(orders.len());
+    for (order, row) in orders.into_iter().zip(rows) {
+        let stored = StoredOrder::of(api.database.bind_iso_order(&row).await?)?;
+        all.push((stored.content.essence == essence_of(&order), order.original, stored));
+    }
+    let mut statuses = Vec::with_capacity(all.len());
+    for (is_same, original, mut stored) in all {
+        let status = if is_same {
+            stored.advance_for_caller(api, &client, deadline).await
+        } else {
+            Status::Rejected(Rejection::duplicate())
+        };
+        statuses.push((original, status));
+    }
+    Ok(statuses)
+}
+
+async fn row_of(
+    caller: &Caller,
+    settings: &Iso20022Settings,
+    order: &Order,
+) -> Result<OrderRow, Problem> {
+    let (Original { uetr, instruction_id, .. }, now) = (&order.original, wall_clock());
+    check_age(order, order.created, now)?;
+    let (id, parties) = match &order.details {
+        OrderDetails::Transfer(parties) => {
+            (uetr.to_string(), parties_of_transfer(caller, parties).await?)
+        }
+        // A transfer can have several returns, and several banks can have used its UETR.
+        OrderDetails::Return(agent) => {
+            let arrived = arrival(&caller.api, &caller.client(), *uetr, agent.as_ref()).await?;
+            let id = format!("{uetr}/{}", hash_of(&(arrived.sender, instruction_id)));
+            (id, Ok(parties_of_return(caller, &arrived).await?))
+        }
+    };
+    if let Some(first) = caller.api.database.iso_order(&id).await? {
+        check_age(order, first.received, now)?;
+    }
+    let (plan, rejection, payee) = match plan(caller, order, parties).await? {
+        Ok((plan, payee)) => (Some(plan), None, payee),
+        Err(rejection) => (None, Some(rejection), None),
+    };
+    let (account, deadline) = (plan.map(|it| it.account), now.plus_ms(settings.timeout_ms()));
+    let content =
+        Content { essence: essence_of(order), original: order.original.clone(), deadline, plan };
+    Ok(OrderRow {
+        id,
+        received: now,
+        content: serde_json::to_string(&content).expect("no map has other keys than text"),
+        account,
+        // Without an account, no erasure would find it.
+        document: account.map(|_| order.forwarded.clone()),
+        payee,
+        rejection: rejection.map(|it| it.to_json()),
+        due: account.map(|_| now.plus_ms(millis(caller.wait))),
+    })
+}
+
+/// This is no rejection: the order may have been paid when it was young.
+fn check_age(order: &Order, time: TimeMs, now: TimeMs) -> Result<(), Problem> {
+    if (now.minus_ms(AGE_MS_MAX)..=now.plus_ms(DAY_MS)).contains(&time) {
+        return Ok(());
+    }
+    let (uetr, days) = (order.original.uetr, AGE_MS_MAX / DAY_MS);
+    let rule = format!(
+        "{uetr} is of {}, and an order is at most {days} days old or one day ahead",
+        iso(time)
+    );
+    Err(Code::InvalidRequest.because(rule).at("CreDtTm"))
+}
+
+/// What a repetition must have alike. It is made of the message's texts, so it outlasts a change of the settings.
+fn essence_of(order: &Order) -> String {
+    let parties = match &order.details {
+        OrderDetails::Transfer(it) => {
+            Some((&it.debtor_account, &it.creditor_account, it.creditor_agent.texts().next()))
+        }
+        OrderDetails::Return(_) => None,
+    };
+    hash_of(&(order.amount.to_string(), parties))
+}
+
+/// With the payee, if that needs no check.
+async fn plan(
+    caller: &Caller,
+    order: &Order,
+    parties: Result<Parties, Rejection>,
+) -> Planned<(Plan, Option<AccountId>)> {
+    let (client, currency) = (caller.client(), order.amount.currency);
+    let Parties { account, peer, returned } = match parties {
+        Ok(parties) => parties,
+        Err(rejection) => return Ok(Err(rejection)),
+    };
+    let Some(asset) = client.find_asset(currency).await? else {
+        return Ok(Err(Rejection::new("AM03", "the currency is not registered")));
+    };
+    if returned.is_some_and(|it| it.asset != asset.id) {
+        return Ok(Err(Rejection::new("AM03", "the transfer was made in another currency")));
+    }
+    let Some(amount) = order.amount.in_minor_units(asset.scale).filter(|it| !it.is_zero()) else {
+        return Ok(Err(Rejection::new(
+            "AM12",
+            "the amount is zero, or has more decimals than its currency",
+        )));
+    };
+    caller.check_amount(amount, currency)?;
+    let fingerprint = fingerprint(order.forwarded.as_bytes(), None).expect("memory can be read");
+    let plan = Plan {
+        account,
+        peer,
+        amount,
+        asset: asset.id,
+        fingerprint,
+        returned: returned.map(|it| it.id),
+    };
+    Ok(Ok((plan, returned.map(|it| it.debit))))
+}
+
+async fn parties_of_transfer(caller: &Caller, parties: &TransferParties) -> Planned<Parties> {
+    let (api, client) = (&caller.api, caller.client());
+    let rejected = |code, reason| Ok(Err(Rejection::new(code, reason)));
+    if institution_of(api, &client, &parties.debtor_agent)
+        .await?
+        .is_some_and(|it| it != client.institution())
+    {
+        return rejected("RC03", "the debtor's agent is another institution");
+    }
+    let Some(peer) = institution_of(api, &client, &parties.creditor_agent).await? else {
+        return rejected(
+            "RC04",
+            "the creditor's agent is no institution's name, and not in the gateway's settings",
+        );
+    };
+    let found = match parties.debtor_account.parse() {
+        Ok(name @ Account::Name(_)) => caller.customer(name).await,
+        _ => Err(Code::UnknownAccount.because("it is no name")),
+    };
+    match found {
+        Ok(account) => Ok(Ok(Parties { account, peer, returned: None })),
+        Err(problem) if problem.is(Code::UnknownAccount) => {
+            rejected("AC02", "no customer has the debtor's account")
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+async fn parties_of_return(caller: &Caller, arrived: &InboxRow) -> Result<Parties, Problem> {
+    let (account, client) = (arrived.account, caller.client());
+    if account.is_user() {
+        caller.require(Scope::Pay)?;
+    }
+    let damaged = || Error::Damaged(format!("the message {} has no payment", arrived.id));
+    let (id, payer) = arrived.payment.zip(arrived.payer).ok_or_else(damaged)?;
+    let returned = Some(to_give_back(&client, id, (payer, account)).await?.payment);
+    Ok(Parties { account, peer: arrived.sender, returned })
+}
