@@ -67,7 +67,7 @@ const SIGNERS: &[&str] = &[
     "refused, key kept too briefly",
 ];
 /// These seeds reach all lines, each with or without growth. Further ones run only if they no longer do.
-const SEEDS: [(u64, bool); 4] = [(22, false), (26, false), (28, true), (32, true)];
+const SEEDS: [(u64, bool); 4] = [(22, false), (47, true), (93, true), (110, true)];
 
 #[test]
 fn resolutions_pass_and_dishonest_members_are_refused() {
