@@ -28,18 +28,23 @@ const NODES: [&str; 3] = ["shard-1", "shard-2", "shard-3"];
 fn cluster(store: &str, key: &Path, options: &[&str]) -> Cluster {
     let cluster = Cluster::up(&[&["--chains", "1", "--relays", "1"], options].concat());
     cluster.says(&format!("backup new-key {}", shown(key)), 0, &[]);
-    cluster.stop();
-    let path = cluster.path().join("genesis.json");
-    let mut genesis: Value = serde_json::from_slice(&fs::read(&path).expect("read")).expect("JSON");
-    genesis["parameters"]["id_window_back_ms"] = 5_000.into();
-    genesis["parameters"]["id_window_ahead_ms"] = 2_000.into();
-    fs::write(path, genesis.to_string()).expect("written");
-    for node in nodes(&cluster) {
-        erase(&cluster, &node, Origin::New);
-    }
+    shorten_id_window(&cluster, 5_000);
     configure(&cluster, &(section(store, key) + "[limits]\ncheckpoint_after_blocks = 5\n"));
     cluster.start(&[]);
     cluster
+}
+
+/// Stops a new cluster, and lets it begin again with another genesis.
+pub fn shorten_id_window(cluster: &Cluster, back_ms: u64) {
+    cluster.stop();
+    let path = cluster.path().join("genesis.json");
+    let mut genesis: Value = serde_json::from_slice(&fs::read(&path).expect("read")).expect("JSON");
+    genesis["parameters"]["id_window_back_ms"] = back_ms.into();
+    genesis["parameters"]["id_window_ahead_ms"] = 2_000.into();
+    fs::write(path, genesis.to_string()).expect("written");
+    for node in nodes(cluster) {
+        erase(cluster, &node, Origin::New);
+    }
 }
 
 fn section(store: &str, key: &Path) -> String {

@@ -21,7 +21,10 @@ pub struct Bank<'a> {
 
 impl<'a> Bank<'a> {
     pub fn start(cluster: &'a Cluster, name: &str, settings: &str) -> Self {
-        let directory = format!("{}/institutions/{name}", cluster.dir());
+        Self::in_directory(cluster, format!("{}/institutions/{name}", cluster.dir()), settings)
+    }
+
+    pub fn in_directory(cluster: &'a Cluster, directory: String, settings: &str) -> Self {
         let file = format!("{directory}/gateway.toml");
         let usual = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
         fs::write(&file, format!("{usual}\n{settings}\n")).unwrap();

@@ -8,7 +8,9 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
-use tributary_client::{Amount, InstitutionId, PaymentDraft, Request, fingerprint, wall_clock};
+use tributary_client::{
+    Amount, InstitutionId, PaymentDraft, Request, SigningKey, fingerprint, wall_clock,
+};
 use tributary_reports::iso20022::{Document, Uetr};
 use tributary_reports::times::{DAY_MS, iso};
 
@@ -17,6 +19,7 @@ use super::Reply;
 use super::bank::{Bank, TWO_BANKS};
 use crate::cluster::{Cluster, scratch, wait_until};
 use crate::data::shared;
+use crate::packs::shorten_id_window;
 use crate::statements::check_schema;
 
 const WAIT: Duration = Duration::from_secs(120);
@@ -342,4 +345,28 @@ fn an_unknown_outcome_is_pending_and_another_gateway_finishes_it() {
     assert_eq!(alpha.status_of(&transfers(&[to_bob(2, "9")])), "RJCT AM05");
     alpha.post_xml(&recall(2), "wait=60").has_problem(422, "wrong_state");
     alpha.has("ann", 9_700);
+}
+
+/// The debtor's owner does not sign, so the ledger accepts no attempt.
+#[test]
+fn a_submitted_order_is_rejected_only_when_its_last_id_has_expired() {
+    const WINDOW_MS: u64 = 10_000;
+    let cluster = Cluster::up(&["--chains", "1", "--replicas", "1", "--relays", "1"]);
+    shorten_id_window(&cluster, WINDOW_MS);
+    cluster.start(&[]);
+    cluster.says("rules upgrade", 0, &[]);
+    let settings = "[payee_checks]\n[iso20022]\ntimeout_seconds = 8\nagents = { BRAVGB2L = '1' }";
+    let bank = Bank::in_directory(&cluster, cluster.dir().to_owned(), settings);
+    bank.open("customers", BOB, Some("Roberta Miller"), 0);
+    let ann =
+        json!({"name": "ann", "currency": "GBP", "owner": SigningKey::from_seed([1; 32]).public()});
+    bank.api.post("/v1/customers", "", &ann).is(201, &json!({}));
+    let (order, begin) = (transfers(&[to_bob(1, "1")]), wall_clock());
+    let report = bank.answer_to(&order);
+    assert!(
+        all(&report, "TxSts") == ["PDNG"] && report.contains("owner_signature_missing"),
+        "{report}"
+    );
+    wait_until("it is rejected", WAIT, || bank.status_of(&order) == "RJCT AB06");
+    assert!(wall_clock() > begin.plus_ms(8_000 + WINDOW_MS));
 }
