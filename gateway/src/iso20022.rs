@@ -14,7 +14,7 @@ pub mod orders;
 pub mod upkeep;
 
 use serde::{Deserialize, Serialize};
-use tributary_client::messages::{MessageError, Reply};
+use tributary_client::messages::Reply;
 use tributary_client::{AccountId, AskError, Client, InstitutionId, PaymentId};
 use tributary_database::iso20022::InboxRow;
 use tributary_reports::iso20022::{Agent, Invalid, Kind, Uetr};
@@ -51,14 +51,26 @@ impl From<Invalid> for Problem {
     }
 }
 
-async fn notify(
-    client: &Client,
-    to: InstitutionId,
-    notice: Option<&Notice>,
-) -> Result<Reply, MessageError> {
-    let body = notice.map(|it| serde_json::to_vec(it).expect("no map has other keys than text"));
-    let message =
-        client.messages().draft(to, TOPIC.parse().expect("a topic"), body.unwrap_or_default());
+/// Fails unless a gateway of that institution serves the topic.
+async fn probe(client: &Client, to: InstitutionId) -> Result<(), Problem> {
+    send(client, to, Vec::new()).await.map(drop)
+}
+
+/// A refusal is the problem `wrong_state`.
+async fn notify(client: &Client, to: InstitutionId, notice: &Notice) -> Result<(), Problem> {
+    let body = serde_json::to_vec(notice).expect("no map has other keys than text");
+    let reply = send(client, to, body).await?;
+    if reply.is_refusal {
+        let reason = String::from_utf8_lossy(&reply.body);
+        return Err(
+            Code::WrongState.because(format!("the other institution has refused it: {reason}"))
+        );
+    }
+    Ok(())
+}
+
+async fn send(client: &Client, to: InstitutionId, body: Vec<u8>) -> Result<Reply, Problem> {
+    let message = client.messages().draft(to, TOPIC.parse().expect("a topic"), body);
     Ok(client.messages().send(message).await?.reply.reply)
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-use futures_util::{StreamExt as _, stream};
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::time::{sleep, timeout};
 use tributary_client::messages::{Incoming, Message, PAYEE_TOPIC, Reply, Subscription, Topic};
 
@@ -36,13 +36,15 @@ impl Responder {
                 Box::pin(arrivals::answer(api, it))
             }),
         ];
-        let mut all = Vec::new();
-        for (_, topic, answer) in topics.into_iter().filter(|it| it.0) {
+        let subscribed = topics.into_iter().filter(|it| it.0).map(|(_, topic, answer)| {
             let topic = topic.parse().expect("a topic");
-            let subscription = timeout(FIRST_SUBSCRIPTION_WAIT, subscribe(api, topic)).await.ok();
-            all.push(Self { subscription, topic, answer });
-        }
-        all
+            timeout(FIRST_SUBSCRIPTION_WAIT, subscribe(api, topic)).map(move |it| Self {
+                subscription: it.ok(),
+                topic,
+                answer,
+            })
+        });
+        join_all(Vec::from_iter(subscribed)).await
     }
 
     /// It never returns.

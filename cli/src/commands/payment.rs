@@ -318,11 +318,9 @@ fn tell_of_links(
 /// `None` if nothing of it is refunded.
 async fn refunded(client: &Client, report: &PaymentReport) -> Result<Option<Money>> {
     Ok(match (&report.verdict, report.payment) {
-        (Verdict::Committed(_), Some(paid)) if paid.kind == PaymentKind::Payment => {
-            let sum = if_known(client.refunded(paid.debit, paid.id).await)?;
-            sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
-        }
-        (Verdict::Committed(_), Some(paid)) if client.reads_returns_of(&paid) => {
+        (Verdict::Committed(_), Some(paid))
+            if paid.kind == PaymentKind::Payment || client.reads_returns_of(&paid) =>
+        {
             let sum =
                 if_known(client.refunded(tributary_client::refund_account(&paid), paid.id).await)?;
             sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))

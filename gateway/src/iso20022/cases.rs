@@ -74,14 +74,5 @@ async fn check_payee(
 }
 
 async fn pass_on(client: &Client, to: InstitutionId, document: &Document) -> Result<(), Problem> {
-    let reply =
-        notify(client, to, Some(&Notice { document: document.to_forwarded()?, payment: None }))
-            .await?;
-    if reply.is_refusal {
-        let reason = String::from_utf8_lossy(&reply.body);
-        return Err(
-            Code::WrongState.because(format!("the other institution has refused it: {reason}"))
-        );
-    }
-    Ok(())
+    notify(client, to, &Notice { document: document.to_forwarded()?, payment: None }).await
 }

@@ -21,7 +21,7 @@ use tributary_reports::iso20022::{
 };
 use tributary_reports::payees::is_called;
 
-use super::{KEPT_MS, Notice, NoticedPayment, notify};
+use super::{KEPT_MS, Notice, NoticedPayment, notify, probe};
 use crate::accounts::currency;
 use crate::api::Api;
 use crate::catalogue::Code;
@@ -111,16 +111,11 @@ impl StoredOrder {
             return Ok(());
         };
         let notice = Notice { document, payment: Some(NoticedPayment { id, payer, payee }) };
-        let reply = notify(client, payee.institution(), Some(&notice)).await?;
-        if reply.is_refusal {
-            let reason = String::from_utf8_lossy(&reply.body);
-            let problem = Code::WrongState.because(format!(
-                "the payee's institution refuses the message of payment {id}: {reason:?}"
-            ));
-            tracing::warn!("{}", problem.0.detail);
-            return Err(problem);
-        }
-        Ok(())
+        notify(client, payee.institution(), &notice).await.inspect_err(|problem| {
+            if problem.is(Code::WrongState) {
+                tracing::warn!("the message of payment {id} is not taken: {:?}", problem.0.detail);
+            }
+        })
     }
 
     /// What the ledger keeps under the order's key.
@@ -220,7 +215,7 @@ impl StoredOrder {
             return rejected("NARR", "its message was erased");
         };
         // The money must not move unless its message can follow.
-        notify(client, plan.peer, None).await?;
+        probe(client, plan.peer).await?;
         let question =
             PayeeQuestion { account: parties.creditor_account, name: parties.creditor_name };
         let (payee, needs_approval) = match client

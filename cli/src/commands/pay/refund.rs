@@ -34,14 +34,16 @@ pub struct RefundArguments {
 pub async fn run(root: &Path, arguments: &RefundArguments, format: Format) -> Result<ExitCode> {
     let options = &arguments.options;
     let refunded = Submission::new(root, options, format).run(async |client| {
-        let read = async |id, customer| client.refundable(id, customer).await;
         let found = match &arguments.returned_by {
             Some(name) => {
                 let payee = find_customer(client, root, name).await?.id;
                 let read = async |id, payer| client.returnable(id, payer, payee).await;
                 arguments.payment.look_up(client, root, read).await?
             }
-            None => arguments.payment.look_up(client, root, read).await?,
+            None => {
+                let read = async |id, customer| client.refundable(id, customer).await;
+                arguments.payment.look_up(client, root, read).await?
+            }
         };
         let paid = found.payment;
         let before = match &arguments.refunded_before {
