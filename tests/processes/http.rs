@@ -98,6 +98,14 @@ impl Api {
         Self::serve(cluster, command)
     }
 
+    /// Runs the gateway of a directory from a file that has these further settings.
+    fn with_settings(cluster: &Cluster, directory: &str, settings: &str) -> Self {
+        let file = format!("{directory}/gateway.toml");
+        let usual = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
+        std::fs::write(&file, format!("{usual}\n{settings}\n")).unwrap();
+        Self::serve(cluster, cluster.command(&["run", "gateway", "--config", &file]))
+    }
+
     fn serve(cluster: &Cluster, command: Command) -> Self {
         let key = new_key(cluster, "--scopes", "pay,refund,read,admin");
         let (gateway, url) = start_gateway(command);

@@ -1,6 +1,5 @@
 //! An institution of a local cluster, with a gateway that has further settings.
 
-use std::fs;
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
@@ -25,10 +24,7 @@ impl<'a> Bank<'a> {
     }
 
     pub fn in_directory(cluster: &'a Cluster, directory: String, settings: &str) -> Self {
-        let file = format!("{directory}/gateway.toml");
-        let usual = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
-        fs::write(&file, format!("{usual}\n{settings}\n")).unwrap();
-        let api = Api::serve(cluster, cluster.command(&["run", "gateway", "--config", &file]));
+        let api = Api::with_settings(cluster, &directory, settings);
         let mut bank = Self { api, cluster, directory };
         bank.use_key("--scopes pay,refund,read,admin,messages");
         bank

@@ -28,10 +28,7 @@ impl<'a> Member<'a> {
     fn start(cluster: &'a Cluster, name: &str) -> Self {
         let directory = format!("{}/institutions/{name}", cluster.dir());
         let http = reserve_address().unwrap();
-        let file = format!("{directory}/gateway.toml");
-        let settings = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
-        fs::write(&file, format!("{settings}\nhttp = '{http}'\n")).unwrap();
-        let api = Api::serve(cluster, cluster.command(&["run", "gateway", "--config", &file]));
+        let api = Api::with_settings(cluster, &directory, &format!("http = '{http}'"));
         let mut member = Self { api, cluster, directory, http };
         member.use_key(&format!("--scopes {SCOPES}"));
         member

@@ -105,10 +105,7 @@ fn outage(cluster: &Cluster, postgres: &Postgres, api: &Api, kept: &str) {
 /// It has every metric of gateways that an alert rule names.
 fn watched_gateway(cluster: &Cluster) -> Api {
     let http = reserve_address().unwrap();
-    let file = cluster.path().join("gateway.toml");
-    let settings = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
-    fs::write(&file, format!("{settings}\nhttp = '{http}'")).unwrap();
-    let api = Api::serve(cluster, cluster.command(&["run", "gateway", "--config", shown(&file)]));
+    let api = Api::with_settings(cluster, cluster.dir(), &format!("http = '{http}'"));
     let rules = fs::read_to_string(tests_folder().join("../deploy/monitoring/alerts.yml")).unwrap();
     let words = rules.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
     for metric in words.filter(|it| it.starts_with("tributary_gateway_")) {
