@@ -104,19 +104,24 @@ fn make_it_lead(cluster: &mut Cluster) {
     });
 }
 
-/// The node's final answer. While it still fetches blocks, the query is repeated.
-fn ask(cluster: &Cluster, node: usize, query: &Query) -> AnswerValue {
-    let router = cluster.router(node);
+/// The final answer of the replica that was away. While it still fetches blocks, the query is repeated. An election
+/// that was under way can take the lead from it, so it is made to lead again.
+fn ask(cluster: &mut Cluster, query: &Query) -> AnswerValue {
     let request = NodeRequest::Query { chain: CHAIN, query: query.clone() };
-    eventually("an answer", || match router.ask(&request) {
-        Ok(NodeReply::Answer(answer)) => Some(answer.value),
-        Ok(NodeReply::Error(NodeError::Unavailable(_))) | Err(_) => None,
-        Ok(other) => panic!("{other:?}"),
+    eventually("an answer", || {
+        let reply = cluster.router(AWAY).ask(&request);
+        match reply {
+            Ok(NodeReply::Answer(answer)) => return Some(answer.value),
+            Ok(NodeReply::Error(NodeError::NotLeader { .. })) => make_it_lead(cluster),
+            Ok(NodeReply::Error(NodeError::Unavailable(_))) | Err(_) => {}
+            Ok(other) => panic!("{other:?}"),
+        }
+        None
     })
 }
 
-fn check_payment(cluster: &Cluster, node: usize, (payment, submitted): &Paid) {
-    let AnswerValue::Payment(Some(found)) = ask(cluster, node, &Query::Payment(payment.id)) else {
+fn check_payment(cluster: &mut Cluster, (payment, submitted): &Paid) {
+    let AnswerValue::Payment(Some(found)) = ask(cluster, &Query::Payment(payment.id)) else {
         panic!("payment {} is not found", payment.id)
     };
     assert_eq!(found.payment, Some(*payment));
@@ -125,12 +130,12 @@ fn check_payment(cluster: &Cluster, node: usize, (payment, submitted): &Paid) {
 }
 
 /// The whole history of customer 0, page by page.
-fn history(cluster: &Cluster, node: usize) -> Vec<HistoryEntry> {
+fn history(cluster: &mut Cluster) -> Vec<HistoryEntry> {
     let mut entries: Vec<HistoryEntry> = Vec::new();
     loop {
         let before = entries.last().map(|entry| entry.position);
         let query = Query::History { account: customer(0), before, limit: 100 };
-        let AnswerValue::History(page) = ask(cluster, node, &query) else { panic!("no history") };
+        let AnswerValue::History(page) = ask(cluster, &query) else { panic!("no history") };
         if page.is_empty() {
             return entries;
         }
@@ -154,9 +159,9 @@ fn a_replica_that_was_away_answers_about_what_happened_meanwhile() {
     });
     make_it_lead(&mut cluster);
     for paid in &paid {
-        check_payment(&cluster, AWAY, paid);
+        check_payment(&mut cluster, paid);
     }
-    let found: Vec<_> = history(&cluster, AWAY).iter().map(|entry| entry.payment).collect();
+    let found: Vec<_> = history(&mut cluster).iter().map(|entry| entry.payment).collect();
     let expected: Vec<_> = paid.iter().rev().map(|(payment, _)| *payment).collect();
     assert_eq!(found[..expected.len()], expected);
     assert_eq!(found.len(), expected.len() + 1, "and the issue");
@@ -288,6 +293,6 @@ fn a_block_that_the_disk_has_damaged_is_fetched_again() {
         matches!(found, Err(StorageFault::Corrupt { .. })).then_some(height)
     });
     make_it_lead(&mut cluster);
-    let whole = history(&cluster, AWAY);
+    let whole = history(&mut cluster);
     assert_eq!(whole.iter().filter(|entry| entry.position.height() == height).count(), 40);
 }
