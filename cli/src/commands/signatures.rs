@@ -340,6 +340,7 @@ impl SignatureFile {
             Purpose::Refund(_)
             | Purpose::Capture(_)
             | Purpose::SplitCapture(_)
+            | Purpose::Exchange(_)
             | Purpose::Void(_) => {
                 bail!("a refund, capture or void needs no signature")
             }

@@ -1,4 +1,4 @@
-//! The changes of policies, regulators and quotas. The HF chain executes them, and tells the user chains.
+//! The changes of policies, regulators, quotas and the keys of dealers. The HF chain executes them, and tells the user chains.
 
 use serde::{Deserialize, Serialize};
 use tributary_types::{InstitutionId, canonical, canonical_enum};
@@ -6,6 +6,7 @@ use tributary_types::{InstitutionId, canonical, canonical_enum};
 use crate::policy::PolicyVersion;
 use crate::policy::release::Release;
 use crate::policy::rule::Consequence;
+use crate::quote::DealerKey;
 use crate::regulator::Regulator;
 
 /// Most institutions with a quota of their own.
@@ -20,12 +21,14 @@ pub enum ComplianceChange {
     /// Replaces the regulator of the same name.
     Appoint(Regulator),
     SetQuota(QuotaChange),
+    SetDealerKey(DealerKey),
 }
 canonical_enum!(ComplianceChange, "change of compliance", {
     1 => Publish(PolicyVersion),
     2 => Release(Release),
     3 => Appoint(Regulator),
     4 => SetQuota(QuotaChange),
+    5 => SetDealerKey(DealerKey),
 });
 
 /// How many payments and operations of one institution each chain admits.
@@ -55,6 +58,7 @@ impl ComplianceChange {
             Self::Publish(PolicyVersion { policy, .. }) | Self::Release(Release { policy, .. }) => {
                 policy.owner
             }
+            Self::SetDealerKey(change) => change.owner(),
             Self::Appoint(_) | Self::SetQuota(_) => None,
         }
     }
@@ -70,6 +74,7 @@ impl ComplianceChange {
                 })
                 .sum(),
             Self::Appoint(regulator) => regulator.signers.keys.len(),
+            Self::SetDealerKey(_) => 1,
             Self::Release(_) | Self::SetQuota(_) => 0,
         }
     }

@@ -28,6 +28,7 @@ pub mod message;
 pub mod operation;
 pub mod placement;
 pub mod policy;
+pub mod quote;
 pub mod record;
 pub mod regulator;
 pub mod resolution;

@@ -104,7 +104,7 @@ pub enum Action {
     ChangeClearing(Box<ClearingChange>),
     /// HF chain: a settlement agent confirms a wire or closes a window.
     Clear(Box<AgentOrder>),
-    /// HF chain: publishes or releases a policy, appoints a regulator, or sets a quota.
+    /// HF chain: publishes or releases a policy, appoints a regulator, or sets a quota or a dealer's key.
     ChangeCompliance(Box<ComplianceChange>),
     /// User chain: changes the level and tags of a user account.
     ChangeProfile(Box<ProfileChange>),
@@ -162,7 +162,7 @@ pub enum Target {
     OwnAccount(AccountId),
     /// The clearing of an asset, on the HF chain, by its settlement agent.
     Scheme,
-    /// A policy of this institution, on the HF chain, by itself.
+    /// A policy or a dealer's key of this institution, on the HF chain, by itself.
     OwnPolicy(InstitutionId),
     /// A merchant, on the HF chain. A regulator's signatures give the right.
     SupervisedMerchant,

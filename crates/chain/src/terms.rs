@@ -4,6 +4,7 @@
 //! costs nothing more, and histories and proofs have the same records for all payments.
 
 mod encoding;
+mod exchange;
 
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
@@ -12,6 +13,7 @@ use tributary_types::{
     TimeMs, canonical,
 };
 
+pub use self::exchange::{ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, end_to_end};
 use crate::certificate::Certificate;
 use crate::header::Header;
 use crate::merkle::{MerklePath, TreeCommitment};
@@ -79,6 +81,8 @@ pub enum Purpose {
     Split(Vec<Leg>),
     /// A capture that also pays further merchants, all or none, from version 8 of the rules on.
     SplitCapture(Box<SplitCapture>),
+    /// It is one leg of a path through dealers, all or none, from version 8 of the rules on.
+    Exchange(Box<ExchangeTerms>),
 }
 
 /// The payment's record pays the hold's merchant. All amounts together come out of the hold.
@@ -164,7 +168,7 @@ impl Purpose {
         }
     }
 
-    /// The legs besides the payment's own.
+    /// The legs of a split or capture besides the payment's own.
     #[must_use]
     pub fn legs(&self) -> &[Leg] {
         match self {
@@ -174,7 +178,8 @@ impl Purpose {
             | Self::Refund(_)
             | Self::Hold { .. }
             | Self::Capture(_)
-            | Self::Void(_) => &[],
+            | Self::Void(_)
+            | Self::Exchange(_) => &[],
         }
     }
 
@@ -184,13 +189,31 @@ impl Purpose {
         match self {
             Self::Capture(hold) | Self::Void(hold) => Some(*hold),
             Self::SplitCapture(capture) => Some(capture.hold),
-            Self::Plain | Self::Refund(_) | Self::Hold { .. } | Self::Split(_) => None,
+            Self::Plain
+            | Self::Refund(_)
+            | Self::Hold { .. }
+            | Self::Split(_)
+            | Self::Exchange(_) => None,
         }
     }
 
     #[must_use]
     pub const fn is_split_capture(&self) -> bool {
         matches!(self, Self::SplitCapture(_))
+    }
+
+    #[must_use]
+    pub const fn exchange(&self) -> Option<&ExchangeTerms> {
+        if let Self::Exchange(exchange) = self { Some(exchange) } else { None }
+    }
+
+    /// The payment that it gives back. Of an exchange, that is the last leg.
+    #[must_use]
+    pub fn refunded(&self) -> Option<&ProvedPayment> {
+        match self {
+            Self::Refund(refund) => Some(&refund.original),
+            _ => Some(&self.exchange()?.refund.as_ref()?.original.last),
+        }
     }
 }
 
@@ -207,6 +230,7 @@ impl Terms {
         self.document.is_some()
             || self.joint_signature.is_some()
             || self.purpose.is_split_capture()
+            || self.purpose.exchange().is_some()
             || self.are_for_policies()
     }
 
@@ -219,7 +243,30 @@ impl Terms {
     /// batches and blocks.
     #[must_use]
     pub fn further_legs(&self) -> usize {
-        self.purpose.legs().len()
+        self.purpose.exchange().map_or(self.purpose.legs().len(), |it| it.quotes.len())
+    }
+
+    /// The payment with these terms, then its further legs.
+    pub fn all_legs(&self, payment: &Payment) -> impl Iterator<Item = Payment> {
+        let exchange =
+            self.purpose.exchange().and_then(|it| it.legs(payment.id, payment.reference));
+        let further = exchange.into_iter().flatten().filter(|leg| leg.id != payment.id);
+        legs(payment, self.purpose.legs()).chain(further)
+    }
+
+    /// The first payer and the last payee. Only an exchange has other ones than its record. A key holds for these.
+    #[inline]
+    #[must_use]
+    pub fn parties(&self, payment: &Payment) -> (AccountId, AccountId) {
+        let of_record = (payment.debit, payment.credit);
+        let fits = |(payer, payee): &(AccountId, AccountId)| {
+            if payer.is_user() {
+                *payer == payment.debit
+            } else {
+                *payee == payment.credit && payee.is_user()
+            }
+        };
+        self.purpose.exchange().and_then(ExchangeTerms::parties).filter(fits).unwrap_or(of_record)
     }
 
     #[must_use]
@@ -249,6 +296,7 @@ impl Terms {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
                 Purpose::SplitCapture(it) => u32::BYTES_MIN + it.legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
+                Purpose::Exchange(exchange) => exchange.to_bytes().len(),
                 Purpose::Plain | Purpose::Hold { .. } | Purpose::Capture(_) | Purpose::Void(_) => 0,
             }
     }
@@ -264,6 +312,7 @@ impl Terms {
             Purpose::Capture(hold) => Some(Link::CaptureOf(*hold)),
             Purpose::SplitCapture(capture) => Some(Link::CaptureOf(capture.hold)),
             Purpose::Split(_) => Some(Link::LegOf(id)),
+            Purpose::Exchange(_) => Some(Link::ExchangeOf(id)),
         }
     }
 
@@ -279,12 +328,7 @@ impl Terms {
     pub fn content_under(&self, key_hash: Option<u128>, record: &PaymentRecord) -> Hash {
         let mut bytes = record.to_bytes();
         key_hash.encode(&mut bytes);
-        if let Purpose::Refund(refund) = &self.purpose {
-            bytes.push(encoding::REFUND);
-            (refund.refunded_before, refund.original.record).encode(&mut bytes);
-        } else {
-            self.purpose.encode(&mut bytes);
-        }
+        self.purpose.encode_without_proof(&mut bytes);
         self.document.inspect(|document| document.encode(&mut bytes));
         // It is shorter than a fingerprint, so the length tells which of the two there are.
         self.fee_max.inspect(|most| most.encode(&mut bytes));

@@ -158,6 +158,7 @@ pub mod compliance;
 mod connect;
 mod documents;
 mod errors;
+pub mod market;
 pub mod messages;
 
 mod compat;
@@ -191,6 +192,7 @@ pub use errors::{
 pub use pay::attempts::Attempts;
 pub use pay::batches::SignBatchesError;
 pub use pay::draft::PaymentDraft;
+pub use pay::exchanges::{BrokenPath, RefundableExchange};
 pub use pay::holds::HoldReport;
 pub use pay::id::{new_payment_id, new_payment_ids, wall_clock};
 pub use pay::keys::{EmptyKey, KEY_KEPT_MIN, Key};
@@ -277,9 +279,9 @@ pub use tributary_ledger::governance::{
 #[doc(hidden)]
 pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
-    BlockProof, ClearingProof, DocumentProof, EpochsProof, EvidenceProof, OutcomeProof,
-    PaymentDocumentProof, ProofError, RecordProof, RoutesError, RoutesProof, ShapeProof,
-    StateProof,
+    BlockProof, ClearingProof, DocumentProof, EpochsProof, EvidenceProof, ExchangeProof,
+    OutcomeProof, PaymentDocumentProof, ProofError, ProvedLeg, RecordProof, RoutesError,
+    RoutesProof, ShapeProof, StateProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{
@@ -296,8 +298,9 @@ pub use tributary_transport::Credentials;
 pub use tributary_types::payment::Payment;
 pub use tributary_types::{
     AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, BlockHeight, ChainId, Detail,
-    Hash, InstitutionId, Link, NotAcceptedCause, OutcomeClass, OutcomeCode, PaymentId, PaymentKind,
-    Position, PublicKey, Receipt, Reference, SigningKey, Slot, SlotRange, TimeMs,
+    ExchangeStep, Hash, InstitutionId, Link, NotAcceptedCause, OutcomeClass, OutcomeCode,
+    PaymentId, PaymentKind, Position, PublicKey, Receipt, Reference, SigningKey, Slot, SlotRange,
+    TimeMs,
 };
 pub use tributary_wire::blocks::{
     BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows,

@@ -176,6 +176,12 @@ impl Reader {
                 proof.take_if(|it| !either(it.payment.debit, it.payment.credit));
                 true
             }
+            AnswerValue::ExchangeProof(proof) => {
+                proof.take_if(|it| {
+                    !it.legs().any(|leg| either(leg.payment.debit, leg.payment.credit))
+                });
+                true
+            }
             AnswerValue::Payment(None)
             | AnswerValue::Clearing(_)
             | AnswerValue::ClearingProof(_)

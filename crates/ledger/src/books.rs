@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::Message;
+use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, Amount, AssetId, BlockHeight, ChainId, TimeMs};
 
 use crate::balance::Balance;
@@ -81,7 +82,8 @@ pub struct ChannelBooks {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CarriedMoney {
-    /// Number of the message. A statement has an entry for each asset.
+    /// Number of the message. A statement has an entry for each asset. The legs of an exchange that
+    /// are not sent have the largest number: they are in flight until this chain has ended them.
     pub sequence: u64,
     pub asset: AssetId,
     pub amount: Amount,
@@ -150,8 +152,13 @@ impl Ledger {
             }
         }
         if let ChainState::User(user) = &self.chain_state {
-            let transfers = user.transfers.to(peer);
-            books.transfers = transfers.map(|payment| (payment.asset, payment.amount)).collect();
+            for &Payment { credit, asset, amount, .. } in user.transfers.to(peer) {
+                if credit.is_user() {
+                    books.transfers.push((asset, amount));
+                } else {
+                    books.carried.push(CarriedMoney { sequence: u64::MAX, asset, amount });
+                }
+            }
             if peer == self.core.rules.hf_chain {
                 books.carried.extend(user.unacknowledged_money());
             }

@@ -1,10 +1,12 @@
-//! Policies, the profiles of customers, the orders of regulators, and quotas.
+//! Policies, the profiles of customers, the orders of regulators, quotas, and the keys of dealers.
 //!
 //! | module | |
 //! | --- | --- |
 //! | [`changes`] | the HF chain publishes, releases and appoints, and the user chains follow it |
 //! | [`profiles`] | a customer's level and tags, and what it has paid and received in the day and month |
 //! | [`checks`] | applies the policies to a payment |
+//! | [`exchanges`] | applies them to both ends and to each leg of an exchange |
+//! | [`dealers`] | the keys under which quotes count |
 //! | [`fees`] | checks and books the fees that they demand |
 //! | [`orders`] | executes orders, and keeps them for ever |
 //! | [`restrictions`] | applies the orders in force to payments and to the proxies of merchants |
@@ -15,6 +17,8 @@
 
 mod changes;
 mod checks;
+mod dealers;
+mod exchanges;
 mod fees;
 mod orders;
 mod profiles;
@@ -30,6 +34,7 @@ use tributary_types::{AccountId, ChainId, InstitutionId, Position, TimeMs, canon
 
 pub(crate) use self::changes::{ComplianceNotice, Update};
 pub(crate) use self::checks::Tests;
+pub use self::dealers::Dealers;
 pub use self::orders::ExecutedOrder;
 pub(crate) use self::profiles::ProfileRow;
 pub use self::read::{
@@ -70,6 +75,7 @@ pub(crate) struct InForce {
     /// Ascending by name.
     regulators: Vec<Regulator>,
     quotas: Quotas,
+    dealers: Dealers,
     /// On the HF chain, ascending: the merchants whose proxies on these chains must still hear of an order.
     unannounced: Vec<(ChainId, AccountId)>,
 }
@@ -78,6 +84,7 @@ canonical!(InForce {
     policies: Vec<ReleasedPolicy>,
     regulators: Vec<Regulator>,
     quotas: Quotas,
+    dealers: Dealers,
     unannounced: Vec<(ChainId, AccountId)>,
 });
 

@@ -144,3 +144,10 @@ pub const ORDERS_OF_INSTITUTION_MAX: u64 = 1 << 20;
 pub const ORDERS_MAX: usize = 1 << 23;
 /// Most changes of merchants by orders that wait for room in the outbox of a chain that is down.
 pub const UNANNOUNCED_MAX: usize = 1 << 16;
+
+/// Most accounts with a dealer's key: of one institution, and of all. So all fit one message to a joining chain.
+pub const DEALER_ACCOUNTS_OF_INSTITUTION_MAX: usize = 256;
+pub const DEALER_ACCOUNTS_MAX: usize = 6_144;
+/// A proxy takes part in an exchange only while it could receive this much more. The end of an exchange in transit
+/// cannot be refused, and other payments would need 2^32 of the largest amounts to take this room meanwhile.
+pub const PROXY_RESERVE: u128 = 1 << 112;

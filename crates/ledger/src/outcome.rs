@@ -2,7 +2,7 @@
 //!
 //! The items of the body come first. The *late* outcomes follow: payments of earlier blocks that
 //! were decided in this one (a waiting refund, a transfer whose reply came), transfers from
-//! other chains that were credited or refused here, and the further legs of splits. The index in
+//! other chains that were credited or refused here, and the further legs of splits and exchanges. The index in
 //! this order is the outcome's position in its block, and its leaf in the receipts tree.
 //!
 //! After the outcomes, the tree has a leaf for each accepted payment that carries a document. So the
@@ -10,7 +10,6 @@
 
 use tributary_chain::merkle::{RangePath, TreeCommitment};
 use tributary_chain::record::DocumentFingerprint;
-use tributary_chain::terms::legs;
 use tributary_chain::{Batch, Body, DenseTree, Header, Operation};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::payment::Payment;
@@ -57,8 +56,8 @@ impl BlockOutcomes {
         self.iter(body).nth(index as usize)
     }
 
-    /// The payments that this block has accepted with a document, in order. Each leg of a split
-    /// counts. Repetitions and refusals do not: any institution can cause those for another's payment.
+    /// The payments that this block has accepted with a document, in order. Each leg of a split or
+    /// an exchange counts. Repetitions and refusals do not: any institution can cause those for another's payment.
     #[must_use]
     pub fn documents(&self, body: &Body) -> Vec<(Payment, DocumentFingerprint)> {
         let (mut found, mut start) = (Vec::new(), 0);
@@ -70,8 +69,7 @@ impl BlockOutcomes {
                     && !(receipt.replay || receipt.code.is_refused())
                     && let Some(Ok(first)) = batch.payments.get(index).map(PaymentRecord::parse)
                 {
-                    let further = entry.terms.purpose.legs();
-                    found.extend(legs(&first, further).map(|leg| (leg, document)));
+                    found.extend(entry.terms.all_legs(&first).map(|leg| (leg, document)));
                 }
             }
             start += batch.outcome_count();

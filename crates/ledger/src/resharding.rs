@@ -38,7 +38,7 @@ use tributary_types::{AccountClass, AccountId, ChainId};
 
 pub(crate) use self::copy::Giving;
 pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
-pub(crate) use self::message::{ShapeMessage, TransferMoved};
+pub(crate) use self::message::{ExchangeLeg, ShapeMessage, TransferMoved};
 pub(crate) use self::ownership::Item;
 pub(crate) use self::slot_rows::{OnMove, ROW_BYTES_MAX, ROWS_COUNTED_MAX, SlotRow, of_payers};
 pub(crate) use self::state::{ShapeHashes, ShapeState};

@@ -71,6 +71,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_split_captures: bool,
     /// A customer can give a transfer back by naming it, as a merchant refunds a payment.
     pub(crate) has_returns: bool,
+    /// A payment can pass through dealers, and arrive in another currency.
+    pub(crate) has_exchanges: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
     /// Accounts can have several signers, and their keys can change.
@@ -107,6 +109,7 @@ impl RulesVersion {
             has_documents: version >= 8,
             has_split_captures: version >= 8,
             has_returns: version >= 8,
+            has_exchanges: version >= 8,
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
             has_clearing: version >= RULES_WITH_CLEARING,

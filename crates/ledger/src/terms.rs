@@ -7,15 +7,18 @@
 //! The key comes first, so that it answers also for an id that has left the window. An id that
 //! outlives the key which answers it is retired, so that the same request cannot pay afterwards.
 
+mod exchanges;
 mod holds;
 mod issuer_keys;
 mod keys;
+mod quotes;
 mod refunds;
 mod splits;
 mod state;
 
 use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
+use tributary_types::payment::Payment;
 use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 
 pub(crate) use self::holds::Holds;
@@ -51,16 +54,25 @@ impl Ledger {
             || terms.joint_signature.is_some() && !version.has_signers
             || terms.are_for_policies() && !version.has_compliance
             || terms.purpose.is_split_capture() && !version.has_split_captures
+            || terms.purpose.exchange().is_some() && !version.has_exchanges
         {
             return Err(OutcomeCode::Malformed.into());
         }
         let (payment, content) = (context.payment, terms.content(context.record));
-        let key = terms.key.map(|key| self.core.key_to_keep(key, content, context, block));
+        let (debit, credit) = terms.parties(payment);
+        let scope = |hash| KeyScope { institution: context.institution, debit, credit, hash };
+        let key = terms
+            .key
+            .map(|key| self.core.key_to_keep(&scope(key.hash), key, content, context, block));
         let fingerprint = Fingerprint::of_blake3(content);
         let item = Item {
             has_new_key: key.is_some(),
             further_legs: terms.further_legs(),
-            ..Item::payment(payment, fingerprint, context.institution)
+            ..Item::payment(
+                &Payment { debit, credit, ..*payment },
+                fingerprint,
+                context.institution,
+            )
         };
         if let Some(key) = &key {
             // Keys move with their slot. Ids stay.
@@ -93,7 +105,7 @@ impl Ledger {
             let is_stray = !receipt.code.is_committed()
                 && this.core.rules.version.has_sealed_pages
                 && this.core.check_slot(item.account).is_err();
-            this.core.terms.remember(payment.id, key.filter(|_| !is_stray), &receipt);
+            this.core.terms.remember(payment.id, key.filter(|_| !is_stray), terms, &receipt);
             Ok(receipt)
         };
         let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);
@@ -112,6 +124,18 @@ impl Ledger {
         fingerprint: Fingerprint,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
+        if let Purpose::Exchange(exchange) = purpose {
+            let ChainState::User(user) = &mut self.chain_state else {
+                return Err(OutcomeCode::WrongChain.into());
+            };
+            return user.exchange(
+                &mut self.core,
+                block,
+                context,
+                (exchange, is_proved),
+                fingerprint,
+            );
+        }
         self.check_purpose(context, purpose)?;
         let core = &mut self.core;
         match purpose {
@@ -124,7 +148,9 @@ impl Ledger {
         }
         match (purpose, &mut self.chain_state) {
             (Purpose::Plain, _) => self.pay(block, context),
-            (_, ChainState::Hf(_)) => Err(OutcomeCode::WrongChain.into()),
+            (_, ChainState::Hf(_)) | (Purpose::Exchange(_), _) => {
+                Err(OutcomeCode::WrongChain.into())
+            }
             (Purpose::Refund(refund), ChainState::User(user)) => {
                 user.refund(core, block, context, refund, is_proved)
             }
@@ -144,7 +170,7 @@ impl Ledger {
         }
     }
 
-    /// Checks kind, chain, asset, authority and amount. A plain payment does that itself.
+    /// Checks kind, chain, asset, authority and amount. A plain payment and an exchange do that themselves.
     fn check_purpose(
         &self,
         context: &PaymentContext<'_>,
@@ -156,7 +182,7 @@ impl Ledger {
             && payment.debit.is_user();
         // Only the merchant's institution ends a hold early. Else it would guarantee nothing.
         let (kind, sponsored) = match purpose {
-            Purpose::Plain => return Ok(()),
+            Purpose::Plain | Purpose::Exchange(_) => return Ok(()),
             Purpose::Refund(_) if is_return => (PaymentKind::Transfer, payment.debit),
             Purpose::Refund(_) => (PaymentKind::Refund, payment.debit),
             Purpose::Hold { .. } | Purpose::Split(_) => (PaymentKind::Payment, payment.debit),
@@ -188,13 +214,18 @@ impl Core {
         for entry in &batch.terms {
             let payment = batch.payments.get(entry.payment as usize).map(|it| it.parse());
             let Some(Ok(payment)) = payment else { continue };
-            let (institution, debit, credit) = (batch.institution, payment.debit, payment.credit);
+            let (institution, (debit, credit)) = (batch.institution, entry.terms.parties(&payment));
             for hash in entry.terms.key.iter().flat_map(|key| [Some(key.hash), key.alias]).flatten()
             {
                 self.add_reads_of_key(&KeyScope { institution, debit, credit, hash }, reads);
             }
             if let Purpose::Refund(refund) = &entry.terms.purpose {
-                self.add_reads_of_refund(&refund.original, reads);
+                self.add_reads_of_refund(refund.original.record.parse().ok(), reads);
+            }
+            if let Purpose::Exchange(exchange) = &entry.terms.purpose {
+                self.add_reads_of_quotes(&exchange.quotes, reads);
+                let refunded = exchange.refund.as_ref().and_then(|it| it.original.received());
+                self.add_reads_of_refund(refunded, reads);
             }
         }
     }

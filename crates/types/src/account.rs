@@ -221,6 +221,12 @@ impl AccountId {
         self.class_byte() == AccountClass::User as u8
     }
 
+    /// The same for [`AccountClass::Hf`].
+    #[must_use]
+    pub const fn is_merchant(self) -> bool {
+        self.class_byte() == AccountClass::Hf as u8
+    }
+
     /// The top byte. In every id that exists it is a defined class.
     const fn class_byte(self) -> u8 {
         self.0.to_be_bytes()[0]

@@ -230,6 +230,8 @@ domains! {
     Policy = "tributary 2026 policy v1",
     /// A payment without its id. The signers that a rule names sign this hash.
     Approval = "tributary 2026 approval v1",
+    /// A dealer's quote. The dealer signs this hash.
+    Quote = "tributary 2026 quote v1",
     /// A regulator's order. Its signers sign this hash.
     RegulatorOrder = "tributary 2026 regulator order v1",
     /// The regulator and id of an order.

@@ -29,7 +29,7 @@ pub use host_name::is_host_name;
 pub use id::{AssetCode, AssetId, BlockHeight, ChainId, TimeMs, millis};
 pub use institution::{InstitutionId, InstitutionIdError};
 pub use key::{PublicKey, Signature, SigningKey};
-pub use link::Link;
+pub use link::{ExchangeStep, Link};
 pub use name::{AccountName, NameError};
 pub use outcome::{NotAcceptedCause, OutcomeClass, OutcomeCode};
 pub use payment::{PaymentId, PaymentKind, PaymentRecord, Reference};

@@ -27,21 +27,48 @@ pub enum Link {
     FeeOf(PaymentId),
     /// It is money that the regulator's order in this operation has seized.
     SeizedBy(PaymentId),
+    /// It is a leg of the exchange that was submitted under this id.
+    ExchangeOf(PaymentId),
+}
+
+/// Which outcome of a leg of an exchange a receipt is. A leg that comes back has a refusal, and so no link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExchangeStep {
+    /// The block of the submission has debited it. Unless it is in transit, that block has also credited it.
+    Accepted = 6,
+    /// It was in transit, and the payer's chain has credited it.
+    Credited = 7,
+    /// The payee's chain has credited the last leg.
+    Arrived = 8,
+    /// The payer's chain has learnt of that arrival. No money moves.
+    Confirmed = 9,
+}
+
+impl ExchangeStep {
+    /// The value for the field `detail` of a receipt.
+    #[must_use]
+    pub const fn to_detail(self, exchange: PaymentId) -> Amount {
+        detail(self as u128, exchange)
+    }
 }
 
 impl Link {
     /// The value for the field `detail` of a receipt.
     #[must_use]
     pub const fn to_detail(self) -> Amount {
-        let (kind, id): (u128, _) = match self {
-            Self::RefundOf(id) => (1, id),
-            Self::CaptureOf(id) => (2, id),
-            Self::LegOf(id) => (3, id),
-            Self::FeeOf(id) => (4, id),
-            Self::SeizedBy(id) => (5, id),
-        };
-        Amount::new(id.get() & !KIND_BITS | kind << KIND_SHIFT)
+        match self {
+            Self::RefundOf(id) => detail(1, id),
+            Self::CaptureOf(id) => detail(2, id),
+            Self::LegOf(id) => detail(3, id),
+            Self::FeeOf(id) => detail(4, id),
+            Self::SeizedBy(id) => detail(5, id),
+            Self::ExchangeOf(id) => ExchangeStep::Accepted.to_detail(id),
+        }
     }
+}
+
+const fn detail(kind: u128, id: PaymentId) -> Amount {
+    Amount::new(id.get() & !KIND_BITS | kind << KIND_SHIFT)
 }
 
 impl Receipt {
@@ -59,17 +86,31 @@ impl Receipt {
             3 => Some(Link::LegOf(id)),
             4 => Some(Link::FeeOf(id)),
             5 => Some(Link::SeizedBy(id)),
+            6..=9 => Some(Link::ExchangeOf(id)),
             _ => None,
         }
     }
 
+    /// `None` unless the [link](Self::link) names an exchange.
+    #[must_use]
+    pub fn exchange_step(&self) -> Option<ExchangeStep> {
+        use ExchangeStep::{Accepted, Arrived, Confirmed, Credited};
+        let kind = (self.detail.get() & KIND_BITS) >> KIND_SHIFT;
+        let step =
+            [Accepted, Credited, Arrived, Confirmed].into_iter().find(|it| *it as u128 == kind);
+        step.filter(|_| self.link().is_some())
+    }
+
     /// Whether the chain has made the payment with this id while it executed another item: a further leg of a
-    /// split, a fee or a seizure. Its outcome is listed as late, but it was never pending.
+    /// split or an exchange, a fee or a seizure. Its outcome is listed as late, but it is the payment's first.
     #[must_use]
     pub fn is_added_leg(&self, id: PaymentId) -> bool {
-        matches!(
-            self.link(),
-            Some(Link::LegOf(item) | Link::FeeOf(item) | Link::SeizedBy(item)) if item != id
-        )
+        match self.link() {
+            Some(Link::LegOf(item) | Link::FeeOf(item) | Link::SeizedBy(item)) => item != id,
+            Some(Link::ExchangeOf(item)) => {
+                item != id && self.exchange_step() == Some(ExchangeStep::Accepted)
+            }
+            Some(Link::RefundOf(_) | Link::CaptureOf(_)) | None => false,
+        }
     }
 }

@@ -256,6 +256,24 @@ outcome_codes! {
     /// or signers pays no fee. The detail is the sum of the fees.
     FeeAboveMaximum = 142, "fee_above_maximum", NotAccepted(Invalid), rules 8,
         "its fee is above the maximum that the payer has agreed to";
+
+    /// The quotes do not lead from the payer to the payee, one lasts longer than an hour, or one is not signed with the
+    /// key that is registered for its dealer's accounts.
+    QuoteInvalid = 150, "quote_invalid", NotAccepted(Invalid), rules 8,
+        "a quote is not for this payment, or not signed by its dealer";
+    /// A quote has ended, by the block's time or by the time in the id.
+    QuoteExpired = 151, "quote_expired", NotAccepted(Invalid), rules 8,
+        "a quote has expired";
+    /// An exchange under another id has used a quote.
+    QuoteUsed = 152, "quote_used", NotAccepted(Reused), rules 8,
+        "a quote was used by another exchange, which may have been executed";
+    /// An account of a dealer is unknown, frozen or closed, or a rule or an order stops it.
+    DealerUnavailable = 153, "dealer_unavailable", NotAccepted(NoRoom), rules 8,
+        "a dealer cannot take or pay money now";
+    /// A dealer, or a merchant that pays an exchange, has too little money on the customer's chain. The chain asks for
+    /// that account's float, so the same id may succeed a moment later.
+    FloatTooLow = 154, "float_too_low", NotAccepted(NoRoom), rules 8,
+        "a dealer or the paying merchant has too little money on the customer's chain";
 }
 
 impl OutcomeCode {

@@ -43,7 +43,7 @@ pub enum MovementKind {
     Withdrawal,
     /// From the issuer: the money enters from a bank.
     Deposit,
-    /// Between two merchants, or between two customers.
+    /// Between two merchants, or between two customers. For a dealer, also each leg of an exchange.
     Transfer,
 }
 
@@ -55,13 +55,29 @@ impl MovementKind {
             (PaymentKind::Payment, _) => Self::Payment,
             // A return has its link on the payer's chain only.
             (PaymentKind::Transfer, _) => Self::Transfer,
-            (_, Some(Link::RefundOf(_))) => Self::Refund,
+            (_, Some(Link::RefundOf(_))) | (PaymentKind::Refund, Some(Link::ExchangeOf(_))) => {
+                Self::Refund
+            }
             // A refusal has no link, so only the declared kind is known.
             (PaymentKind::Refund, _) if code.is_refused() => Self::Refund,
             (PaymentKind::Refund | PaymentKind::Payout, _) => Self::Payout,
             (PaymentKind::Redeem, _) => Self::Withdrawal,
             (PaymentKind::Issue, _) => Self::Deposit,
         }
+    }
+
+    /// The kind of an entry in the history of `account`. A dealer neither sells nor refunds, so its legs are transfers.
+    #[must_use]
+    pub fn for_account(account: AccountId, payment: &Payment, receipt: &Receipt) -> Self {
+        let is_dealer = match (payment.kind, payment.debit == account) {
+            _ if !account.is_merchant() => false,
+            // Only a leg in transit comes back to a merchant.
+            _ if receipt.code.is_refused() => true,
+            _ if receipt.exchange_step().is_none() => false,
+            (PaymentKind::Payment, is_payer) => is_payer || payment.debit.is_user(),
+            (_, is_payer) => !is_payer || payment.credit.is_user(),
+        };
+        if is_dealer { Self::Transfer } else { Self::of(payment, receipt.code, receipt.link()) }
     }
 }
 
@@ -84,14 +100,15 @@ pub struct HistoryTotals {
 impl HistoryTotals {
     /// Counts an entry of the merchant's history.
     pub fn add(&mut self, merchant: AccountId, payment: &Payment, receipt: &Receipt) {
-        let kind = MovementKind::of(payment, receipt.code, receipt.link());
+        let kind = MovementKind::for_account(merchant, payment, receipt);
+        let is_debited = payment.debit == merchant && !receipt.code.is_refused();
         let sum = match kind {
             MovementKind::Payment => &mut self.payments,
             MovementKind::Refund => &mut self.refunds,
             MovementKind::Payout => &mut self.payouts,
             MovementKind::Withdrawal => &mut self.withdrawals,
             MovementKind::Deposit => &mut self.deposits,
-            MovementKind::Transfer if payment.debit == merchant => &mut self.transfers_out,
+            MovementKind::Transfer if is_debited => &mut self.transfers_out,
             MovementKind::Transfer => &mut self.transfers_in,
         };
         *sum = sum.saturating_add(payment.amount.get());

@@ -12,8 +12,8 @@ use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery};
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::governance::{Act, GovernanceView, Inventory};
 use tributary_ledger::proof::{
-    BlockProof, ClearingProof, DocumentProof, OutcomeProof, RecordProof, RoutesProof, ShapeProof,
-    StateProof,
+    BlockProof, ClearingProof, DocumentProof, ExchangeProof, OutcomeProof, RecordProof,
+    RoutesProof, ShapeProof, StateProof,
 };
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::signers::AccountSigners;
@@ -200,6 +200,8 @@ pub enum Query {
     },
     /// Policies, profiles and orders, as far as the caller may read them.
     Compliance(ComplianceQuery),
+    /// All legs of the exchange that has a leg with this id, with their proof, on the chain that accepted it.
+    ProveExchange(PaymentId),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -283,6 +285,7 @@ pub enum AnswerValue {
     Engine(Box<EngineStatus>),
     ReceiptPath(RangePath),
     Compliance(Box<ComplianceAnswer>),
+    ExchangeProof(Option<Box<ExchangeProof>>),
 }
 
 /// One page of events.

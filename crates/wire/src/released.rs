@@ -37,11 +37,16 @@ const RELEASED_RULES: u64 = 7;
 const NEWER_PROOF: &str = "the proof of this operation needs programs that know rules version 8";
 
 /// Each newer code, ascending, with the one that released programs get.
-const OLDER_CODES: [(OutcomeCode, OutcomeCode); 4] = [
+const OLDER_CODES: [(OutcomeCode, OutcomeCode); 9] = [
     (OutcomeCode::NoHeadroom, OutcomeCode::LimitReached),
     (OutcomeCode::PolicyRefused, OutcomeCode::DebitAccountFrozen),
     (OutcomeCode::ApprovalMissing, OutcomeCode::OwnerSignatureMissing),
     (OutcomeCode::FeeAboveMaximum, OutcomeCode::OwnerSignatureMissing),
+    (OutcomeCode::QuoteInvalid, OutcomeCode::Malformed),
+    (OutcomeCode::QuoteExpired, OutcomeCode::Malformed),
+    (OutcomeCode::QuoteUsed, OutcomeCode::IdReused),
+    (OutcomeCode::DealerUnavailable, OutcomeCode::LimitReached),
+    (OutcomeCode::FloatTooLow, OutcomeCode::LimitReached),
 ];
 
 /// The tag and the fields of `Submitted` before its receipts.

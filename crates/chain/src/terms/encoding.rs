@@ -77,12 +77,31 @@ impl Decode for CallerKey {
 }
 
 const PLAIN: u8 = 0;
-pub(super) const REFUND: u8 = 1;
+const REFUND: u8 = 1;
 const HOLD: u8 = 2;
 const CAPTURE: u8 = 3;
 const VOID: u8 = 4;
 const SPLIT: u8 = 5;
 const SPLIT_CAPTURE: u8 = 6;
+const EXCHANGE: u8 = 7;
+
+impl Purpose {
+    /// Of a refunded payment it has only the records, because a repetition may bring another proof.
+    pub(super) fn encode_without_proof(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Refund(it) => (REFUND, (it.refunded_before, it.original.record)).encode(out),
+            Self::Exchange(exchange) => {
+                EXCHANGE.encode(out);
+                exchange.quotes.encode(out);
+                let named = exchange.refund.as_ref();
+                named
+                    .map(|it| (it.refunded_before, (it.original.first, it.original.last.record)))
+                    .encode(out);
+            }
+            _ => self.encode(out),
+        }
+    }
+}
 
 impl Encode for Purpose {
     fn encode(&self, out: &mut Vec<u8>) {
@@ -93,6 +112,7 @@ impl Encode for Purpose {
             Self::Capture(hold) => (CAPTURE, hold),
             Self::Void(hold) => (VOID, hold),
             Self::Split(legs) => (SPLIT, legs),
+            Self::Exchange(exchange) => (EXCHANGE, exchange),
             Self::SplitCapture(capture) => {
                 (SPLIT_CAPTURE, capture.hold).encode(out);
                 return capture.legs.encode(out);
@@ -114,6 +134,7 @@ impl Decode for Purpose {
             CAPTURE => Self::Capture(PaymentId::decode(reader)?),
             VOID => Self::Void(PaymentId::decode(reader)?),
             SPLIT => Self::Split(decode_legs(reader)?),
+            EXCHANGE => Self::Exchange(Box::decode(reader)?),
             SPLIT_CAPTURE => {
                 let hold = PaymentId::decode(reader)?;
                 Self::SplitCapture(Box::new(SplitCapture { hold, legs: decode_legs(reader)? }))

@@ -19,12 +19,13 @@ pub use tributary_chain::policy::rule::{
 };
 pub use tributary_chain::policy::ruling::{Fee, Ruling};
 pub use tributary_chain::policy::{PolicyError, PolicyId, PolicyVersion};
+pub use tributary_chain::quote::DealerKey;
 pub use tributary_chain::regulator::{
     Measure, Order as RegulatorOrder, OrderName, Regulator, SignedOrder,
 };
 pub use tributary_ledger::compliance::{
-    AccountCompliance, AppliedRelease, ComplianceView, ExecutedOrder, PublishedVersion, Quotas,
-    Restriction, Totals,
+    AccountCompliance, AppliedRelease, ComplianceView, Dealers, ExecutedOrder, PublishedVersion,
+    Quotas, Restriction, Totals,
 };
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 pub use tributary_types::RuleId;
@@ -41,6 +42,7 @@ use crate::{AsOf, AskError, Client, OperationError, operation};
 /// | payments | [`ruling`](Self::ruling), [`rule_of`](Self::rule_of), [`versions_at`](Self::versions_at), [`fees`](Self::fees) |
 /// | regulators | [`appoint`](Self::appoint), [`enforce`](Self::enforce), [`orders`](Self::orders), [`prove_order`](Self::prove_order) |
 /// | quotas | [`set_quota`](Self::set_quota) |
+/// | dealers | [`set_dealer_key`](Self::set_dealer_key) |
 ///
 /// Under a charter, a change without an [owner](ComplianceChange::owner) needs a resolution first. It converts
 /// into the [`AdminAction`](crate::AdminAction) to propose.
@@ -83,6 +85,14 @@ impl Compliance<'_> {
         self.change(ComplianceChange::SetQuota(change)).await
     }
 
+    /// Sets or revokes the key that signs quotes for merchants of the certificate's institution.
+    ///
+    /// # Errors
+    /// [`OperationError`].
+    pub async fn set_dealer_key(self, change: DealerKey) -> Result<(), OperationError> {
+        self.change(ComplianceChange::SetDealerKey(change)).await
+    }
+
     /// Changes the level and the tags of one of the institution's customers.
     ///
     /// # Errors
@@ -91,7 +101,7 @@ impl Compliance<'_> {
         self.client.admin().apply(operation(Action::ChangeProfile(Box::new(change)))).await
     }
 
-    /// The policies that the certificate may read, the regulators and the quotas, as the HF chain has them.
+    /// The policies that the certificate may read, the regulators, quotas and dealers, as the HF chain has them.
     ///
     /// # Errors
     /// [`AskError`] if the HF chain does not answer.

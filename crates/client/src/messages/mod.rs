@@ -30,6 +30,7 @@ pub use tributary_wire::messages::{
 };
 use tributary_wire::messages::{MessageRequest, check_body};
 
+pub(crate) use self::payees::shown;
 pub use self::payees::{
     APPROVAL_TOPIC, ApprovalQuestion, NotApproved, PAYEE_TOPIC, PayeeCheck, PayeeQuestion,
 };

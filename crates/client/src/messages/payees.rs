@@ -158,7 +158,7 @@ impl fmt::Display for PayeeCheck {
 }
 
 /// Another institution's text must not control a terminal, turn the text after it, or break XML.
-fn shown(text: &str) -> String {
+pub(crate) fn shown(text: &str) -> String {
     let is_harmful = |it: char| {
         it.is_control()
             || matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')

@@ -36,6 +36,12 @@ pub enum LookupError {
     /// The customer has received no transfer with this id.
     #[error("{0} is not a committed transfer to this customer")]
     NotReceived(PaymentId),
+    /// No exchange that the certificate may read has a leg with this id, or it has come back.
+    #[error("{0} is not an exchange that is committed or in transit")]
+    NoExchange(PaymentId),
+    /// A plain refund would pay the dealer.
+    #[error("{0} is a leg of an exchange, so its refund needs a quote back")]
+    IsExchange(PaymentId),
     /// A chain did not answer.
     #[error(transparent)]
     Ask(#[from] AskError),

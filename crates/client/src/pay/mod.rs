@@ -1,4 +1,4 @@
-//! Paying: payments, refunds, holds and splits.
+//! Paying: payments, refunds, holds, splits and exchanges.
 //!
 //! The modules are in reading order. `send` and `submit` are the way of every payment.
 
@@ -12,6 +12,7 @@ mod request_status;
 
 // What requests are made from.
 pub(crate) mod draft;
+pub(crate) mod exchanges;
 pub(crate) mod holds;
 pub(crate) mod id;
 pub(crate) mod keys;

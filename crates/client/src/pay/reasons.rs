@@ -71,7 +71,7 @@ impl Client {
         mut error: PayError,
         deadline: Instant,
     ) -> PayError {
-        let Payment { debit, credit, .. } = *request.payment();
+        let Payment { debit, credit, .. } = request.sent();
         if let PayError::NotAccepted { outcome: Some(outcome), reason, first, .. } = &mut error
             && outcome.receipt.code == OutcomeCode::KeyReused
             && let Some(key) = request.terms().key

@@ -63,6 +63,9 @@ impl Client {
         customer: Option<AccountId>,
     ) -> Result<Refundable, LookupError> {
         let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Committed).await?;
+        if receipt.exchange_step().is_some() {
+            return Err(LookupError::IsExchange(id));
+        }
         let proved = self.proved_payment(chain, id).await?;
         let refunded = self.refunded(payment.debit, id).await?;
         let leg_of = match receipt.link() {

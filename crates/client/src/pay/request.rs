@@ -8,7 +8,9 @@
 use std::time::Duration;
 
 use tributary_chain::signers::{JointSignature, joint_message};
-use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, approval_message, owner_message};
+use tributary_chain::terms::{
+    CallerKey, Leg, Purpose, Terms, approval_message, end_to_end, owner_message,
+};
 use tributary_ledger::{Balance, KeptKey};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -18,7 +20,7 @@ use tributary_types::{
 
 use crate::{DocumentFingerprint, Key, PaymentDraft, new_payment_id};
 
-/// A payment, refund, hold, capture, void or split, for [`Client::send`](crate::Client::send).
+/// A payment, refund, hold, capture, void, split or exchange, for [`Client::send`](crate::Client::send).
 ///
 /// A [`PaymentDraft`] converts into the request of a plain payment. Every constructor makes a new
 /// id or takes that of the draft. To repeat a request safely, keep its id or give it a [`Key`].
@@ -193,6 +195,17 @@ impl Request {
     #[must_use]
     pub const fn payment(&self) -> &Payment {
         &self.payment
+    }
+
+    /// The payment from its first payer to its last payee, with what the payer pays for it. That differs from
+    /// [`payment`](Self::payment) only for an exchange.
+    #[must_use]
+    pub fn sent(&self) -> Payment {
+        let Payment { id, reference, .. } = self.payment;
+        match self.terms.purpose.exchange().and_then(|it| it.legs(id, reference)).as_deref() {
+            Some([first, .., last]) => Payment { id, ..end_to_end(first, last, first) },
+            _ => self.payment,
+        }
     }
 
     /// Whether it is sent in the form with terms, which needs version 6 of the rules.

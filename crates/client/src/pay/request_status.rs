@@ -44,7 +44,7 @@ impl Client {
         request: &Request,
     ) -> Result<PaymentReport, AskError> {
         self.following(|client| async move {
-            let payment = request.payment();
+            let (payment, sent) = (request.payment(), request.sent());
 
             // The id comes first: the key is then read no earlier than the time that ends the id.
             let answer = client.closest_outcome(payment).await?;
@@ -57,7 +57,7 @@ impl Client {
                 answer.found.filter(|it| !(can_execute && is_refused_unchecked(it.receipt.code)));
             let mut candidates = vec![(payment.id, answer.chain, own)];
             if let Some(key) = request.terms().key
-                && let Some(kept) = client.kept_key(Key(key), payment.debit, payment.credit).await?
+                && let Some(kept) = client.kept_key(Key(key), sent.debit, sent.credit).await?
             {
                 let first = client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
                 candidates.insert(0, (kept.id, first.chain, first.found));
@@ -135,6 +135,7 @@ impl Client {
             Purpose::Split(_) | Purpose::Capture(_) | Purpose::SplitCapture(_) => {
                 self.has_exactly_its_legs(chain, request).await?
             }
+            Purpose::Exchange(_) => Box::pin(self.has_legs_of(chain, request)).await?,
             _ => !receipt.code.is_hold_or_void(),
         })
     }

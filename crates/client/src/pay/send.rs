@@ -122,7 +122,10 @@ impl Client {
         }
         let outcome = self.final_or_pending(id, outcome, deadline).await;
         let total = request.legs().fold(0, |sum, leg| leg.amount.get().saturating_add(sum));
-        let whole = Payment { id, amount: Amount::new(total), ..*request.payment() };
+        let whole = match request.terms().purpose.exchange() {
+            Some(_) => Payment { id, ..request.sent() },
+            None => Payment { id, amount: Amount::new(total), ..*request.payment() },
+        };
         match self.paid_or_not(&whole, outcome) {
             Ok(done) => Ok(done),
             Err(PayError::NotAccepted { id, first, .. })
@@ -148,7 +151,7 @@ impl Client {
         request: &Request,
         last: ItemResult,
     ) -> Result<(PaymentId, ItemResult), AskError> {
-        let (payment, receipt) = (request.payment(), last.as_ref().ok().map(|it| it.receipt));
+        let (payment, receipt) = (request.sent(), last.as_ref().ok().map(|it| it.receipt));
         // After these, the chain has not told of an earlier submission.
         if receipt.is_none_or(|it| {
             matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey | OutcomeCode::Moved)

@@ -88,6 +88,7 @@ fn parts(value: &mut AnswerValue) -> Option<Parts<'_>> {
         AnswerValue::BlockProof(Some(it)) => of_block(it),
         AnswerValue::RecordProof(Some(it)) => of_block(&mut it.block),
         AnswerValue::DocumentProof(Some(it)) => of_block(&mut it.block),
+        AnswerValue::ExchangeProof(Some(it)) => of_block(&mut it.block),
         AnswerValue::ClearingProof(Some(it)) => of_block(&mut it.block),
         _ => return None,
     })

@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn a_refusal_that_leaves_the_id_free_is_final_only_if_nothing_can_end_its_cause() {
-        use OutcomeCode::{Expired, IdReused, KeyReused, Moved, WrongChain};
+        use OutcomeCode::{Expired, IdReused, KeyReused, Moved, QuoteUsed, WrongChain};
         let passed_on = |detail| -> Vec<_> {
             let (chain, position) = (ChainId::new(1), Position::NONE);
             let outcome =
@@ -195,7 +195,10 @@ mod tests {
             let codes = OutcomeCode::ALL.iter().copied();
             codes.filter(|it| result_of(outcome(*it)).is_ok() != is_remembered(*it)).collect()
         };
-        assert_eq!(passed_on(Amount::ZERO), [IdReused, Expired, Moved, KeyReused]);
-        assert_eq!(passed_on(Amount::new(7)), [IdReused, Expired, Moved, WrongChain, KeyReused]);
+        assert_eq!(passed_on(Amount::ZERO), [IdReused, Expired, Moved, KeyReused, QuoteUsed]);
+        assert_eq!(
+            passed_on(Amount::new(7)),
+            [IdReused, Expired, Moved, WrongChain, KeyReused, QuoteUsed]
+        );
     }
 }

@@ -2,12 +2,12 @@
 //!
 //! Each payment has one final event in the whole cluster, and before it at most one that is pending.
 //! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
-//! caused, and the arrival of a transfer, which the payer's chain reports.
+//! caused, and the arrival of a transfer or an exchange, which the payer's chain reports.
 
 use tributary_decisions::rights::Reader;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{AccountId, BlockHeight, PaymentKind, Position};
+use tributary_types::{AccountId, BlockHeight, ExchangeStep, PaymentKind, Position};
 use tributary_wire::query::{Events, EventsFrom, HistoryEntry};
 
 use crate::archive::arrivals::Arrivals;
@@ -92,8 +92,9 @@ fn events(
         }
         // A payee hears of a refusal only if it has heard that the payment was pending.
         let concerns_payee = is_late || !receipt.code.is_refused();
-        let is_arrival =
-            is_late && payment.kind == PaymentKind::Transfer && arrivals.contains(record);
+        let is_arrival = is_late
+            && (payment.kind == PaymentKind::Transfer && arrivals.contains(record)
+                || receipt.exchange_step() == Some(ExchangeStep::Arrived));
         let is_event = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
         let (position, time) = (block.position(index as usize)?, block.header.time);
         (is_event && !is_arrival).then_some(HistoryEntry {

@@ -219,6 +219,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveClearing { .. }
         | Query::ProveRecord(_)
         | Query::ProveDocument(_)
+        | Query::ProveExchange(_)
         | Query::Blocks { .. }
         | Query::ProveBlock(_)
         | Query::ReceiptPath { .. }

@@ -142,8 +142,9 @@ fn has_terms(block: &Block, index: u32, terms: Option<&Terms>) -> bool {
         return content(block.terms(index)) == content(terms);
     }
     // Only these can have been pending.
-    let can_be_late =
-        terms.is_none_or(|it| matches!(it.purpose, Purpose::Plain | Purpose::Refund(_)));
+    let can_be_late = terms.is_none_or(|it| {
+        matches!(it.purpose, Purpose::Plain | Purpose::Refund(_) | Purpose::Exchange(_))
+    });
     let link = terms.and_then(|terms| terms.link(record.parse().ok()?.id));
     can_be_late && (receipt.code.is_refused() || receipt.link() == link)
 }

@@ -54,9 +54,10 @@ pub async fn submitter(
     value: &AnswerValue,
 ) -> Result<Option<InstitutionId>, NodeError> {
     let position = match value {
-        // Only one of its two sides gets a payment accepted, and both may read it anyway.
+        // Only one of its two sides gets a payment accepted, and both may read it anyway. But a merchant that pays an
+        // exchange is no side of the leg that it submits.
         AnswerValue::Payment(Some(PaymentFound { payment: Some(_), receipt, .. }))
-            if !receipt.code.is_refused() =>
+            if !receipt.code.is_refused() && receipt.exchange_step().is_none() =>
         {
             return Ok(None);
         }

@@ -1,4 +1,4 @@
-//! Proofs of accounts, routes, records, blocks, outcomes and documents.
+//! Proofs of accounts, routes, records, blocks, outcomes, documents and exchanges.
 //!
 //! The certificate is that of the block's header or of a later one.
 //! If none is signed yet, the validators are asked to sign, and the request waits at
@@ -11,15 +11,15 @@ use tributary_chain::record::RecordSubject;
 use tributary_chain::{Certificate, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{
-    BlockProof, ClearingProofParts, DocumentProof, OutcomeProof, RecordProofParts,
+    BlockProof, ClearingProofParts, DocumentProof, ExchangeProof, OutcomeProof, RecordProofParts,
     RoutesProofParts, ShapeProofParts, StateProofParts,
 };
-use tributary_types::{AccountId, BlockHeight, PaymentId, Position};
+use tributary_types::{AccountId, BlockHeight, ExchangeStep, Link, PaymentId, Position};
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, Query};
 
 use super::archive_reads::ArchiveReads;
-use super::payment::locate;
+use super::payment::{find, locate};
 use super::query::{Queries, newest, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
 use crate::archive::descent::{self, Certified};
@@ -164,6 +164,30 @@ pub async fn document(
         Ok(DocumentProof::from_block(signed.clone(), &block.body, &block.outcomes, index))
     });
     Ok((as_of, AnswerValue::DocumentProof(proof.await?.map(Box::new))))
+}
+
+/// Proves all legs of the exchange that has a leg with this id.
+pub async fn exchange(
+    queries: &Queries,
+    chain: &ChainHandle,
+    leg: PaymentId,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let (as_of, found) = find(queries, chain, leg).await?;
+    let found = found.filter(|it| it.receipt.exchange_step() != Some(ExchangeStep::Arrived));
+    let Some((Some(Link::ExchangeOf(id)), height)) =
+        found.map(|it| (it.receipt.link(), it.position.height()))
+    else {
+        return Ok((as_of, AnswerValue::ExchangeProof(None)));
+    };
+    let Certified { header, descendants, certificate } =
+        certified(&queries.archive, chain, height).await?;
+    let (signed, reader) =
+        (BlockProof { header, descendants, certificate, shape: None }, chain.reader.clone());
+    let proof = queries.archive.run(chain, move |_| {
+        let block = history::block(&reader, height)?;
+        Ok(ExchangeProof::from_block(signed.clone(), &block.body, &block.outcomes, id))
+    });
+    Ok((as_of, AnswerValue::ExchangeProof(proof.await?.map(Box::new))))
 }
 
 fn outcome(

@@ -139,6 +139,7 @@ impl Queries {
                     .await?
             }
             Query::ProveDocument(id) => prove::document(self, chain, id).await?,
+            Query::ProveExchange(id) => prove::exchange(self, chain, id).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
             // `chain::evaluate` answers the rest from the state. Its match has no wildcard.

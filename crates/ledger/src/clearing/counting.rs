@@ -4,6 +4,7 @@
 //! that ends later reserves its amount now, so its end is never refused.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
@@ -99,6 +100,28 @@ impl Core {
     pub(crate) fn clear_legs(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
         self.check_headroom(legs)?;
         legs.iter().for_each(|leg| self.count(leg));
+        Ok(())
+    }
+
+    /// For the legs of an exchange, each in another asset: all or none. `whole` is the payment between its ends.
+    pub(crate) fn clear_exchange(
+        &mut self,
+        legs: &[Payment],
+        whole: &Payment,
+        is_in_transit: bool,
+    ) -> Result<(), Refusal> {
+        let checked = legs.iter().try_for_each(|leg| self.check_headroom(from_ref(leg)));
+        if checked.is_err_and(|it| it.code == OutcomeCode::NoHeadroom) {
+            self.postpone(whole);
+        }
+        checked?;
+        match legs.split_last() {
+            Some((last, earlier)) if is_in_transit => {
+                self.reserve_headroom(last)?;
+                earlier.iter().for_each(|leg| self.change_reserved(Flow::of(leg), 1));
+            }
+            _ => legs.iter().for_each(|leg| self.count(leg)),
+        }
         Ok(())
     }
 

@@ -1,4 +1,5 @@
-//! The HF chain publishes and releases policies, appoints regulators and sets quotas. The user chains follow it.
+//! The HF chain publishes and releases policies, appoints regulators, and sets quotas and dealers' keys. The user
+//! chains follow it.
 //!
 //! A user chain applies a notice at the end of its block, when it has the rules for it. So all outcomes of one of
 //! its blocks are under the same policies.
@@ -6,17 +7,18 @@
 use tributary_chain::compliance::{ComplianceChange, QUOTAS_MAX, QuotaChange};
 use tributary_chain::policy::release::{Release, ReleasedPolicy};
 use tributary_chain::policy::{PolicyId, PolicyVersion};
+use tributary_chain::quote::DealerKey;
 use tributary_chain::regulator::{REGULATORS_MAX, Regulator};
 use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules};
 use tributary_types::{
     ChainId, Encode as _, InstitutionId, OutcomeCode, Position, TimeMs, canonical, canonical_enum,
 };
 
-use super::{AppliedRelease, PublishedVersion, Quotas};
+use super::{AppliedRelease, Dealers, PublishedVersion, Quotas, dealers};
 use crate::collections::append_log::{AppendLog, Logged};
 use crate::execute::block::Block;
 use crate::limits::{
-    POLICY_VERSIONS_MAX, POLICY_VERSIONS_OF_OWNER_MAX, RELEASED_BYTES_MAX,
+    DEALER_ACCOUNTS_MAX, POLICY_VERSIONS_MAX, POLICY_VERSIONS_OF_OWNER_MAX, RELEASED_BYTES_MAX,
     RELEASED_BYTES_OF_OWNER_MAX, RELEASED_MAX, RELEASED_OF_OWNER_MAX, RELEASES_MAX,
     RELEASES_OF_OWNER_MAX,
 };
@@ -41,18 +43,23 @@ pub(crate) enum Update {
     Only(Vec<PolicyId>),
     Regulators(Vec<Regulator>),
     Quotas(Quotas),
+    DealerKey(DealerKey),
+    /// To a joining chain.
+    Dealers(Dealers),
 }
 canonical_enum!(Update, "update of compliance", {
     1 => Policy(ReleasedPolicy),
     2 => Only(Vec<PolicyId>),
     3 => Regulators(Vec<Regulator>),
     4 => Quotas(Quotas),
+    5 => DealerKey(DealerKey),
+    6 => Dealers(Dealers),
 });
 
 /// The HF chain's side.
 impl Core {
-    /// Whether an institution may change its own policies. Its first release would stop relays of release 0.1,
-    /// so only the operator begins that.
+    /// Whether an institution may change its own policies and dealers. The first notice would stop relays of
+    /// release 0.1, so only the operator begins that.
     pub(crate) fn may_have_own_policies(&self, institution: InstitutionId) -> bool {
         let has_new_relays =
             self.compliance.in_force.get().has_begun || self.governance.get().charter.is_some();
@@ -72,6 +79,10 @@ impl Core {
             ComplianceChange::Release(release) => Update::Policy(self.check_release(release)?),
             ComplianceChange::Appoint(regulator) => Update::Regulators(self.appointing(regulator)?),
             ComplianceChange::SetQuota(change) => Update::Quotas(self.with_quota(change)?),
+            ComplianceChange::SetDealerKey(change) => {
+                self.check_dealer_key(change)?;
+                Update::DealerKey(change.clone())
+            }
         };
         self.announce(&self.compliance_notice(update.clone()).into())?;
         self.apply_update(update, block.position(), block.time);
@@ -88,6 +99,7 @@ impl Core {
             Update::Only(in_force.policies.iter().map(|it| it.release.policy).collect()),
             Update::Regulators(in_force.regulators.clone()),
             Update::Quotas(in_force.quotas.clone()),
+            Update::Dealers(in_force.dealers.clone()),
         ];
         updates.extend(in_force.policies.iter().cloned().map(Update::Policy));
         for update in updates {
@@ -185,6 +197,10 @@ impl Core {
         let is_valid = match &update {
             Update::Policy(released) => released.is_valid(),
             Update::Only(_) => true,
+            Update::DealerKey(change) => change.is_valid(),
+            Update::Dealers(all) => {
+                all.len() <= DEALER_ACCOUNTS_MAX && all.is_sorted_by(|one, next| one.0 < next.0)
+            }
             Update::Regulators(all) => {
                 all.len() <= REGULATORS_MAX && all.iter().all(Regulator::is_valid)
             }
@@ -195,7 +211,7 @@ impl Core {
             }
         };
         if !is_valid {
-            return Err(RuleBroken("impossible policy, regulator or quota"));
+            return Err(RuleBroken("impossible policy, regulator, quota or dealer"));
         }
         if !self.rules.version.has_compliance {
             if !(RULES_WITH_COMPLIANCE..=*SETTABLE_VERSIONS.end()).contains(&rules) {
@@ -236,6 +252,8 @@ impl Core {
             }
             Update::Regulators(all) => in_force.regulators = all,
             Update::Quotas(all) => in_force.quotas = all,
+            Update::DealerKey(change) => dealers::apply(&mut in_force.dealers, &change),
+            Update::Dealers(all) => in_force.dealers = all,
         }
     }
 }

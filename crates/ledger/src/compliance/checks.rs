@@ -38,8 +38,8 @@ pub(crate) struct Tests<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct PolicyWrites {
     /// By the row of the account.
-    periods: Vec<(u32, Periods)>,
-    fees: Option<DueFees>,
+    pub(super) periods: Vec<(u32, Periods)>,
+    pub(super) fees: Option<DueFees>,
 }
 
 /// Nearly always there is nothing to write.
@@ -235,7 +235,7 @@ impl Core {
     }
 
     #[inline(always)]
-    fn check_approvals(
+    pub(super) fn check_approvals(
         &self,
         context: &PaymentContext<'_>,
         needed: &[(RuleId, Signers)],
@@ -293,6 +293,6 @@ pub(super) fn sum_of(legs: &[Payment]) -> Amount {
 }
 
 #[inline]
-fn refuse(rule: Option<RuleId>, code: OutcomeCode) -> Result<(), Refusal> {
+pub(super) fn refuse(rule: Option<RuleId>, code: OutcomeCode) -> Result<(), Refusal> {
     rule.map_or(Ok(()), |rule| Err(Refusal { code, detail: rule.to_detail() }))
 }

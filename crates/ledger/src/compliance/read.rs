@@ -16,7 +16,7 @@ use tributary_types::{AccountId, Amount, AssetId, InstitutionId, Position};
 use super::changes::policies_of;
 use super::orders::of_account;
 use super::profiles::Periods;
-use super::{AppliedRelease, ExecutedOrder, PublishedVersion, Quotas, Restriction};
+use super::{AppliedRelease, Dealers, ExecutedOrder, PublishedVersion, Quotas, Restriction};
 use crate::clearing::Viewer;
 use crate::collections::expiring::Entry as _;
 use crate::ledger::{ChainState, Ledger};
@@ -68,6 +68,7 @@ pub struct ComplianceView {
     pub releases: Vec<Release>,
     pub regulators: Vec<Regulator>,
     pub quotas: Quotas,
+    pub dealers: Dealers,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -172,6 +173,7 @@ impl Ledger {
         let newest = |(policy, count): (&PolicyId, usize)| Some((*policy, count.try_into().ok()?));
         let releases = in_force.policies.iter().map(|it| it.release);
         ComplianceView {
+            dealers: self.core.compliance.in_force.get().dealers.clone(),
             published: published.filter_map(newest).collect(),
             releases: releases.filter(|it| covers(viewer, it.policy.owner)).collect(),
             regulators: in_force.regulators.clone(),

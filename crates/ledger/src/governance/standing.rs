@@ -67,7 +67,8 @@ impl Needed {
                 ComplianceChange::Appoint(_) => ActionClass::Members,
                 ComplianceChange::Publish(_)
                 | ComplianceChange::Release(_)
-                | ComplianceChange::SetQuota(_) => ActionClass::Rules,
+                | ComplianceChange::SetQuota(_)
+                | ComplianceChange::SetDealerKey(_) => ActionClass::Rules,
             },
             AdminAction::ChangeValidators(_) => ActionClass::Validators,
             AdminAction::ChangeShape(change) => match change {

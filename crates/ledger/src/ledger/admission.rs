@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX};
 use tributary_chain::body::{BODY_BYTES_MAX, BODY_PAYMENTS_MAX};
-use tributary_chain::terms::{self, SPLIT_LEGS_MAX};
+use tributary_chain::terms::{self, QUOTES_MAX, SPLIT_LEGS_MAX};
 use tributary_chain::{Action, Batch, Body};
 use tributary_types::{ChainId, InstitutionId, OutcomeCode, PublicKey};
 
@@ -61,6 +61,8 @@ pub enum AdmissionError {
         "the rules know no policies, levels or orders until an operator runs `tributary rules upgrade`"
     )]
     NoCompliance,
+    #[error("the rules know no exchange until an operator runs `tributary rules upgrade`")]
+    NoExchanges,
 }
 
 impl Ledger {
@@ -137,6 +139,11 @@ impl Ledger {
         {
             return Err(AdmissionError::NoSplitCaptures);
         }
+        if !self.core.rules.version.has_exchanges
+            && batch.terms.iter().any(|it| it.terms.purpose.exchange().is_some())
+        {
+            return Err(AdmissionError::NoExchanges);
+        }
         Ok(())
     }
 }
@@ -176,6 +183,9 @@ fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
     }
     check_count("bytes of terms", terms::bytes_max(&batch.terms), BATCH_TERMS_BYTES_MAX)?;
     let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
+    let quotes =
+        batch.terms.iter().filter_map(|it| Some(it.terms.purpose.exchange()?.quotes.len()));
+    check_count("quotes in one exchange", quotes.max().unwrap_or(0), QUOTES_MAX)?;
     check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
 }
 

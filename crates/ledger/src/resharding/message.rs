@@ -7,7 +7,9 @@ use tributary_chain::set_rules::TermLimits;
 use tributary_chain::shape::ShapeBytes;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Encode as _, decode_exact};
-use tributary_types::{ChainId, PaymentId, Slot, TimeMs, canonical, canonical_enum};
+use tributary_types::{
+    AccountId, ChainId, PaymentId, PaymentRecord, Slot, TimeMs, canonical, canonical_enum,
+};
 
 use super::former_owners::{FormerOwner, IdQuestion};
 use crate::clearing::{PositionReport, SchemeNotice, ShareOrders};
@@ -33,7 +35,7 @@ pub(crate) enum ShapeMessage {
     /// This and the next one: once an asset has an agent or one issuer.
     Scheme(SchemeNotice),
     Shares(ShareOrders),
-    /// From the first release, regulator or quota on.
+    /// From the first release, regulator, quota or dealer on.
     Compliance(ComplianceNotice),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
@@ -70,6 +72,8 @@ pub(crate) enum ShapeMessage {
     IdQuestions(Vec<IdQuestion>),
     IdAnswers(Vec<(IdQuestion, IdUse)>),
     TransferMoved(TransferMoved),
+    /// Once a dealer has a key. It is answered like a transfer.
+    ExchangeLeg(ExchangeLeg),
 
     /// Between any chains, with the version of the set. Only its acknowledgement matters.
     NewValidators(u64),
@@ -105,6 +109,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     27 => Compliance(ComplianceNotice),
     28 => Profiles(Vec<ProfileRow>),
     29 => Orders(Vec<ExecutedOrder>),
+    30 => ExchangeLeg(ExchangeLeg),
     64 => Epochs(Vec<Epoch>),
 });
 
@@ -128,6 +133,17 @@ pub(crate) struct TransferMoved {
 }
 
 canonical!(TransferMoved { id: PaymentId, to: ChainId });
+
+/// The last leg of an exchange, already debited on the sending chain.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ExchangeLeg {
+    pub(crate) exchange: PaymentId,
+    /// The payee's policies test it.
+    pub(crate) payer: AccountId,
+    pub(crate) leg: PaymentRecord,
+}
+
+canonical!(ExchangeLeg { exchange: PaymentId, payer: AccountId, leg: PaymentRecord });
 
 impl ShapeMessage {
     /// Whether a message is [`ShapeMessage::IdAnswers`], without decoding it.

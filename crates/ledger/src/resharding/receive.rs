@@ -57,6 +57,7 @@ impl UserChain {
             ShapeMessage::IdQuestions(asked) => core.answer_questions(source, &asked, block.time),
             ShapeMessage::IdAnswers(answers) => core.record_answers(source, &answers),
             ShapeMessage::TransferMoved(moved) => self.follow_payee(core, block, source, moved),
+            ShapeMessage::ExchangeLeg(leg) => self.exchange_in(core, block, source, leg),
             ShapeMessage::Chain(_)
             | ShapeMessage::Limits(_)
             | ShapeMessage::Routes(_)

@@ -29,7 +29,7 @@ impl Ledger {
         let waiting =
             frozen.flat_map(|peer| user.transfers.to(peer).map(move |it| (peer, it.debit)));
         let waiting: BTreeMap<_, (ChainId, AccountId)> =
-            waiting.filter_map(|it| Some((it.1.slot()?, it))).collect();
+            waiting.filter(|it| it.1.is_user()).filter_map(|it| Some((it.1.slot()?, it))).collect();
         let (accounts, mut counted) = (core.accounts_by_slot(slots), 0);
         for slot in slots.slots().filter(|slot| core.rules.routes.owns(core.rules.chain, *slot)) {
             if counted >= ROWS_PER_CALL || found.slots.len() == SLOTS_PER_CALL {

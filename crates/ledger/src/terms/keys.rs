@@ -108,9 +108,9 @@ impl KeyScope {
         routing_account(self.debit, self.credit)
     }
 
-    const fn of(context: &PaymentContext<'_>, hash: u128) -> Self {
-        let PaymentContext { payment, institution, .. } = *context;
-        Self { institution, debit: payment.debit, credit: payment.credit, hash }
+    pub(super) fn of(context: &PaymentContext<'_>, terms: &Terms, hash: u128) -> Self {
+        let (debit, credit) = terms.parties(context.payment);
+        Self { institution: context.institution, debit, credit, hash }
     }
 
     /// The slot, then 112 bits of a hash. So the keys of a slot can be found.
@@ -174,15 +174,28 @@ impl Core {
         self.terms.sealed.search(in_table, self.logs_with_keys(institution), tag, time)
     }
 
-    fn find_key(&self, tag: u128, institution: InstitutionId, time: TimeMs) -> Option<KeptKey> {
+    pub(super) fn find_key(
+        &self,
+        tag: u128,
+        institution: InstitutionId,
+        time: TimeMs,
+    ) -> Option<KeptKey> {
         self.terms.sealed.finish(&self.search_key(tag, institution, time))
     }
 
     /// Whatever the table has now, since that entry may expire before the payment's turn.
     pub(super) fn add_reads_of_key(&self, scope: &KeyScope, reads: &mut Vec<Read>) {
-        let key = KeptKey::record_key(scope.tag(true));
-        for id in self.logs_with_keys(scope.institution) {
-            self.terms.sealed.log(id).add_reads(key, reads);
+        self.add_reads_of_tag(scope.tag(true), scope.institution, reads);
+    }
+
+    pub(super) fn add_reads_of_tag(
+        &self,
+        tag: u128,
+        institution: InstitutionId,
+        reads: &mut Vec<Read>,
+    ) {
+        for id in self.logs_with_keys(institution) {
+            self.terms.sealed.log(id).add_reads(KeptKey::record_key(tag), reads);
         }
     }
 
@@ -198,7 +211,7 @@ impl Core {
     }
 
     /// An issuer's key from before version 7 of the rules keeps its tag.
-    fn tag_of(&self, scope: &KeyScope) -> u128 {
+    pub(super) fn tag_of(&self, scope: &KeyScope) -> u128 {
         let is_old = scope.debit.class() == AccountClass::Issuer
             && self.terms.keys.get(scope.tag(false)).is_some();
         scope.tag(self.rules.version.has_shape && !is_old)
@@ -220,8 +233,11 @@ impl Core {
             return Some((first, own.content));
         }
         let alias = terms.key?.alias?;
-        let first =
-            self.find_key(self.tag_of(&KeyScope::of(context, alias)), own.institution, time)?;
+        let first = self.find_key(
+            self.tag_of(&KeyScope::of(context, terms, alias)),
+            own.institution,
+            time,
+        )?;
         Some((first, terms.content_under(Some(alias), context.record).short()))
     }
 
@@ -257,6 +273,7 @@ impl Core {
     /// The entry for a payment's key, if the payment commits. It outlives the payment's id.
     pub(super) fn key_to_keep(
         &self,
+        scope: &KeyScope,
         key: CallerKey,
         content: Hash,
         context: &PaymentContext<'_>,
@@ -266,7 +283,7 @@ impl Core {
         let parameters = &self.rules.parameters;
         let window_ms = parameters.id_window_back_ms + parameters.id_window_ahead_ms;
         KeptKey {
-            tag: self.tag_of(&KeyScope::of(context, key.hash)),
+            tag: self.tag_of(scope),
             content: content.short(),
             institution,
             id: payment.id,
@@ -287,7 +304,7 @@ impl Core {
         Ok(())
     }
 
-    fn has_room_for_key(&self, key: &KeptKey, limit: u64) -> bool {
+    pub(super) fn has_room_for_key(&self, key: &KeptKey, limit: u64) -> bool {
         let (table, institution) = (&self.terms.keys, key.institution);
         if !self.rules.version.has_sealed_pages {
             return table.has_room(institution, limit);

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tributary_chain::terms::{PaymentTerms, ProvedPayment, Purpose, RefundTerms};
+use tributary_chain::terms::{PaymentTerms, ProvedExchange, ProvedPayment, Purpose, RefundTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, Domain, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
@@ -25,7 +25,7 @@ use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
 use crate::limits::{GROUP_ROWS_MAX, REFUNDED_MAX};
 use crate::outcome::{Subject, outcome_leaf, receipts_root};
-use crate::refusal::{Refusal, RuleBroken};
+use crate::refusal::{Refusal, RuleBroken, ensure};
 use crate::resharding::{ROWS_COUNTED_MAX, ShapeMessage, SlotRow, of_payers};
 use crate::sealed::{LogId, Read, Record, RecordKey, Search};
 use crate::shape::Group;
@@ -127,60 +127,30 @@ impl UserChain {
         terms: &RefundTerms,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
-        if !is_proved {
-            return Err(OutcomeCode::ProofInvalid.into());
-        }
-        let refund = context.payment;
-        let original = refundable(&terms.original, refund).ok_or(OutcomeCode::NotRefundable)?;
-        let (payer, merchant) = (refund_account(&original), original.credit);
-        let paid = refund_time(&original, terms.original.header.time);
-        if paid <= core.refund_cutoff(block.time, |slots| slots.has_user(payer)) {
-            return Err(OutcomeCode::RefundPeriodOver.into());
-        }
-        let (id, key) = (original.id, (payer.get(), original.id.get()));
-        let search =
-            core.search_refunded(payer, id, core.expired_through(LogId::Refunded, block.time));
-        let known = core.terms.sealed.finish(&search);
-        // An institution can open an account with the id that a return's sum has, and pay from it.
-        if known.is_some_and(|it| it.merchant.is_user() != merchant.is_user()) {
-            return Err(OutcomeCode::NotRefundable.into());
-        }
-        let known = known.map(|entry| entry.refunded);
-        let before = known.unwrap_or_default();
-        if terms.refunded_before.is_some_and(|stated| stated != before) {
-            return Err(Refusal { code: OutcomeCode::RefundedTotalDiffers, detail: before });
-        }
-        let rest = original.amount.checked_sub(before).unwrap_or_default();
-        if refund.amount > rest {
-            return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
-        }
-        if core.terms.refunded.get(key).is_none()
-            && !core.has_room_for_refunded(context.payment.debit.institution(), known.is_some())
-        {
-            return Err(OutcomeCode::LimitReached.into());
-        }
+        ensure(is_proved, OutcomeCode::ProofInvalid)?;
+        let (refund, proved) = (context.payment, &terms.original);
+        let original = refundable(proved).map(|it| (it, proved.header.time));
+        let sum = core.check_refund(refund, original, terms.refunded_before, block.time)?;
         let receipt = match refund.kind {
             PaymentKind::Transfer => self.pay(core, block, UserMovement::UserToUser, context)?,
             _ => self.pay_back(core, block, context)?,
         };
-        let refunded = Amount::new(before.get() + refund.amount.get());
-        if let Some(entry) = core.terms.refunded.get_mut(key) {
-            entry.refunded = refunded;
-        } else {
-            core.terms.refunded.insert(RefundedPayment { id, payer, merchant, refunded, paid });
-        }
-        Ok(Receipt { detail: Link::RefundOf(id).to_detail(), ..receipt })
+        core.keep_refunded(sum);
+        Ok(Receipt { detail: Link::RefundOf(sum.id).to_detail(), ..receipt })
     }
 }
 
-/// The proved payment, if it moved money the opposite way of `refund`, and is no seizure.
-fn refundable(proved: &ProvedPayment, refund: &Payment) -> Option<Payment> {
-    let is_seized = matches!(proved.receipt.link(), Some(Link::SeizedBy(_)));
-    let original = proved.record.parse().ok().filter(|_| !is_seized)?;
-    let is_paid = proved.receipt.code.is_committed() && original.kind == refunded_kind(refund);
-    let is_opposite = (original.debit, original.credit, original.asset)
-        == (refund.credit, refund.debit, refund.asset);
-    (is_paid && is_opposite).then_some(original)
+/// The proved payment, if it is committed, and neither a seizure nor a leg of an exchange.
+fn refundable(proved: &ProvedPayment) -> Option<Payment> {
+    let is_excluded =
+        matches!(proved.receipt.link(), Some(Link::SeizedBy(_) | Link::ExchangeOf(_)));
+    proved.record.parse().ok().filter(|_| proved.receipt.code.is_committed() && !is_excluded)
+}
+
+/// Whether `original` has moved money the opposite way of `refund`.
+fn is_opposite(original: &Payment, refund: &Payment) -> bool {
+    (original.kind, original.debit, original.credit, original.asset)
+        == (refunded_kind(refund), refund.credit, refund.debit, refund.asset)
 }
 
 /// The kind of the payment that `refund` gives back.
@@ -192,6 +162,52 @@ const fn refunded_kind(refund: &Payment) -> PaymentKind {
 }
 
 impl Core {
+    /// Returns the sum that the chain must keep after this refund. `original` is the proved payment, with the time of
+    /// its block, if it can be refunded at all.
+    pub(super) fn check_refund(
+        &self,
+        refund: &Payment,
+        original: Option<(Payment, TimeMs)>,
+        refunded_before: Option<Amount>,
+        time: TimeMs,
+    ) -> Result<RefundedPayment, Refusal> {
+        let original = original.filter(|(it, _)| is_opposite(it, refund));
+        let (original, block_time) = original.ok_or(OutcomeCode::NotRefundable)?;
+        let (id, payer, merchant) = (original.id, refund_account(&original), original.credit);
+        let paid = refund_time(&original, block_time);
+        if paid <= self.refund_cutoff(time, |slots| slots.has_user(payer)) {
+            return Err(OutcomeCode::RefundPeriodOver.into());
+        }
+        let search = self.search_refunded(payer, id, self.expired_through(LogId::Refunded, time));
+        let known = self.terms.sealed.finish(&search);
+        // An institution can open an account with the id that a return's sum has, and pay from it.
+        if known.is_some_and(|it| it.merchant.is_user() != merchant.is_user()) {
+            return Err(OutcomeCode::NotRefundable.into());
+        }
+        let before = known.map(|entry| entry.refunded).unwrap_or_default();
+        if refunded_before.is_some_and(|stated| stated != before) {
+            return Err(Refusal { code: OutcomeCode::RefundedTotalDiffers, detail: before });
+        }
+        let rest = original.amount.checked_sub(before).unwrap_or_default();
+        if refund.amount > rest {
+            return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
+        }
+        if self.terms.refunded.get((payer.get(), id.get())).is_none()
+            && !self.has_room_for_refunded(refund.debit.institution(), known.is_some())
+        {
+            return Err(OutcomeCode::LimitReached.into());
+        }
+        let refunded = Amount::new(before.get() + refund.amount.get());
+        Ok(RefundedPayment { id, payer, merchant, refunded, paid })
+    }
+
+    pub(super) fn keep_refunded(&mut self, sum: RefundedPayment) {
+        match self.terms.refunded.get_mut(sum.key()) {
+            Some(entry) => entry.refunded = sum.refunded,
+            None => self.terms.refunded.insert(sum),
+        }
+    }
+
     fn search_refunded(
         &self,
         payer: AccountId,
@@ -202,8 +218,8 @@ impl Core {
         self.terms.sealed.search(self.terms.refunded.get(key).copied(), logs, key, cutoff)
     }
 
-    pub(super) fn add_reads_of_refund(&self, proved: &ProvedPayment, reads: &mut Vec<Read>) {
-        if let Ok(original) = proved.record.parse() {
+    pub(super) fn add_reads_of_refund(&self, original: Option<Payment>, reads: &mut Vec<Read>) {
+        if let Some(original) = original {
             let key = (refund_account(&original).get(), original.id.get());
             self.terms.sealed.log(LogId::Refunded).add_reads(key, reads);
         }
@@ -290,8 +306,9 @@ impl Ledger {
             })
         };
         let needed = list.iter().map(|entry| {
-            let Purpose::Refund(refund) = &entry.terms.purpose else { return None };
-            Some(self.signatures_of(&refund.original)?.into_iter().map(&mut place_of).collect())
+            let purpose = &entry.terms.purpose;
+            let proved = purpose.refunded().filter(|_| has_first_leg(purpose))?;
+            Some(self.signatures_of(proved)?.into_iter().map(&mut place_of).collect())
         });
         let needed: Vec<Option<Vec<usize>>> = needed.collect();
         let answers = if checks.is_empty() { Vec::new() } else { verifier.verify(&checks) };
@@ -306,7 +323,8 @@ impl Ledger {
         let rules = &self.core.rules;
         // The payer may have moved here since. The outcome of a transfer is found on its payer's chain.
         let is_returned = rules.version.has_returns
-            && record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer);
+            && record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer)
+            || rules.version.has_exchanges && receipt.exchange_step().is_some();
         let is_trusted_peer = (self.core.shape.has_moves() || is_returned)
             && self.core.channels.inbox(header.chain).is_some_and(|it| it.evidence().is_none());
         if header.chain != rules.chain && !is_trusted_peer {
@@ -323,4 +341,12 @@ impl Ledger {
         }
         certificate.descent_checks(&rules.cluster, header, descendants, validators).ok()
     }
+}
+
+/// `false` if it refunds an exchange whose first leg is not in the block of the last.
+fn has_first_leg(purpose: &Purpose) -> bool {
+    purpose.exchange().and_then(|it| it.refund.as_ref()).is_none_or(|refund| {
+        let ProvedExchange { first, first_receipt, first_path, last } = &refund.original;
+        first_path.proves(&outcome_leaf(Subject::Payment(first), first_receipt), &last.tree)
+    })
 }

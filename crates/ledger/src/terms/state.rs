@@ -1,5 +1,6 @@
 //! What a chain keeps for payments with terms, and how it changes after their own blocks.
 
+use tributary_chain::terms::Terms;
 use tributary_types::payment::Payment;
 use tributary_types::{InstitutionId, Link, PaymentId, PaymentRecord, Receipt, TimeMs, canonical};
 
@@ -66,15 +67,19 @@ impl TermsState {
     }
 
     /// Keeps the key of a payment that was executed, and what its final outcome must update.
-    pub(super) fn remember(&mut self, id: PaymentId, key: Option<KeptKey>, receipt: &Receipt) {
+    pub(super) fn remember(
+        &mut self,
+        id: PaymentId,
+        key: Option<KeptKey>,
+        terms: &Terms,
+        receipt: &Receipt,
+    ) {
         if let Some(key) = key.filter(|_| is_remembered(receipt.code)) {
             self.keys.insert(KeptKey { code: receipt.code, ..key });
         }
         if receipt.code.is_pending() {
-            let refund_of = match receipt.link() {
-                Some(Link::RefundOf(original)) => Some(original),
-                _ => None,
-            };
+            let refunded = terms.purpose.refunded().map(|it| *it.record.id_bytes());
+            let refund_of = refunded.and_then(|id| PaymentId::from_bytes(id).ok());
             self.pending.insert(PendingTerms { id, key: key.map(|key| key.tag), refund_of });
         }
     }
@@ -109,7 +114,18 @@ impl Core {
     }
 
     /// Records the final outcome of a payment that was pending on this chain.
-    pub(crate) fn decide(&mut self, block: &mut Block, payment: &Payment, mut receipt: Receipt) {
+    pub(crate) fn decide(&mut self, block: &mut Block, payment: &Payment, receipt: Receipt) {
+        self.decide_leg(block, payment, payment, receipt);
+    }
+
+    /// As [`Core::decide`]. If `payment` is a leg of an exchange, `whole` is what its payer has sent to the payee.
+    pub(crate) fn decide_leg(
+        &mut self,
+        block: &mut Block,
+        payment: &Payment,
+        whole: &Payment,
+        mut receipt: Receipt,
+    ) {
         let position = block.late_position();
         self.end_reservation(payment, receipt.code);
         self.window.update(payment.id, receipt.code, position);
@@ -120,11 +136,11 @@ impl Core {
                 (key.code, key.position) = (receipt.code, position);
             }
             match pending.refund_of {
-                Some(original) if receipt.code.is_committed() => {
+                Some(original) if !receipt.code.is_committed() => self.free_refund(original, whole),
+                Some(original) if receipt.link().is_none() => {
                     receipt.detail = Link::RefundOf(original).to_detail();
                 }
-                Some(original) => self.free_refund(original, payment),
-                None => {}
+                _ => {}
             }
         }
         block.record_late(PaymentRecord::from(payment), receipt);

@@ -25,18 +25,30 @@ impl UserChain {
     /// request open.
     pub(crate) fn request_funds(&mut self, core: &mut Core, number: u32) {
         let amount_to_request = self.amount_to_request(core, number);
-        let hf_chain = core.rules.hf_chain;
         let may_send = self.can_request_funds(core);
         if let Some(amount) = amount_to_request.filter(|_| may_send) {
-            let proxy = self.proxies.row(number);
-            let (account, asset) = (proxy.id, proxy.asset);
-            let request = FundRequest { account, asset, amount };
-            core.channels.send(hf_chain, Message::FundRequest(request));
-            let covered = self.waiting.get(&number).map_or(0, Queue::len) as u64;
-            self.proxy_mut(number).request = Some(Box::new(FundsRequested { amount, covered }));
-            self.requests += 1;
+            self.send_request(core, number, amount);
         }
         self.set_asking(number, amount_to_request.is_some() && !may_send);
+    }
+
+    /// Requests the whole float of a proxy that had too little for an exchange, also above its low mark.
+    pub(crate) fn request_float(&mut self, core: &mut Core, number: u32) {
+        let proxy = self.proxies.row(number);
+        let missing = proxy.float.target.checked_sub(proxy.balance()).unwrap_or_default();
+        let is_idle = proxy.request.is_none() && proxy.waiting.is_none() && !proxy.asking;
+        if is_idle && !missing.is_zero() && self.can_request_funds(core) {
+            self.send_request(core, number, missing);
+        }
+    }
+
+    fn send_request(&mut self, core: &mut Core, number: u32, amount: Amount) {
+        let Proxy { id: account, asset, .. } = *self.proxies.row(number);
+        let request = FundRequest { account, asset, amount };
+        core.channels.send(core.rules.hf_chain, Message::FundRequest(request));
+        let covered = self.waiting.get(&number).map_or(0, Queue::len) as u64;
+        self.proxy_mut(number).request = Some(Box::new(FundsRequested { amount, covered }));
+        self.requests += 1;
     }
 
     /// Whether [`UserChain::request_funds`] changes anything.

@@ -1,15 +1,14 @@
-//! A transfer follows a payee whose slot has moved.
+//! A transfer or an exchange follows a payee whose slot has moved.
 //!
 //! The asked chain takes no money and names the payee's chain. The payer's chain sends the transfer
 //! there. While the payee is in a channel, two chains name each other. That ends with the id's
 //! window: the payer then gets the money back.
 
-use tributary_chain::Message;
-use tributary_chain::message::Transfer;
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, OutcomeCode, PaymentRecord, Position};
+use tributary_types::{ChainId, OutcomeCode, Position};
 
 use super::UserChain;
+use super::exchanges::LastLeg;
 use super::transfers::return_money;
 use crate::execute::block::Block;
 use crate::execute::payment::moved;
@@ -26,10 +25,15 @@ impl UserChain {
         source: ChainId,
         reply: TransferMoved,
     ) -> Result<(), RuleBroken> {
-        let payment = self.oldest_transfer(source, reply.id)?;
+        let legs = self.oldest_legs(source, reply.id)?;
+        let (payment, payer_of_exchange) =
+            (legs[legs.len() - 1], legs.get(1).map(|_| legs[0].debit));
+        if payer_of_exchange.is_some() {
+            self.check_end(core, source, &legs)?;
+        }
         let (owner, position) = (core.owner_of(payment.credit), block.late_position());
         let credited = if owner == core.rules.chain {
-            self.credit_transfer(core, block, source, &payment)
+            self.credit_transfer(core, block, source, &payment, payer_of_exchange)
         } else {
             let end = payment.id.time().plus_ms(core.rules.parameters.id_window_back_ms);
             let late = Some(owner).filter(|owner| *owner != source);
@@ -39,12 +43,16 @@ impl UserChain {
                 [late, None]
             };
             for peer in next.into_iter().flatten() {
-                if self.send_on(core, source, peer, &payment).is_some() {
+                if self.send_on(core, source, peer, &legs).is_some() {
                     return Ok(());
                 }
             }
             Err(Refusal::from(OutcomeCode::TooManyWaiting))
         };
+        if payer_of_exchange.is_some() {
+            let end = credited.map_or_else(|it| LastLeg::Refused(it.code), LastLeg::Credited);
+            return self.end_exchange(core, block, source, &legs, end);
+        }
         let receipt = match credited {
             Ok(previous_credit) => moved(OutcomeCode::Committed, Position::NONE, previous_credit),
             Err(Refusal { code, .. }) => {
@@ -62,23 +70,23 @@ impl UserChain {
         core: &mut Core,
         source: ChainId,
         peer: ChainId,
-        payment: &Payment,
+        legs: &[Payment],
     ) -> Option<()> {
-        if peer == core.rules.hf_chain || !self.can_ask(core, peer) {
+        if peer == core.rules.hf_chain || !self.can_ask_for(core, peer, legs.len()) {
             return None;
         }
         if peer != source {
-            let (old, new) =
-                (core.control(source, payment.asset)?, core.control(peer, payment.asset)?);
-            let returned = core.accounts.row(old).after_being_owed(payment.amount)?;
-            let owed = core.accounts.row(new).after_owing(payment.amount)?;
-            core.accounts.row_mut(old).set_totals(returned);
-            core.accounts.row_mut(new).set_totals(owed);
+            let totals = legs.iter().map(|leg| {
+                let (old, new) = (core.control(source, leg.asset)?, core.control(peer, leg.asset)?);
+                let returned = core.accounts.row(old).after_being_owed(leg.amount)?;
+                Some([(old, returned), (new, core.accounts.row(new).after_owing(leg.amount)?)])
+            });
+            for (control, totals) in totals.collect::<Option<Vec<_>>>()?.into_iter().flatten() {
+                core.accounts.row_mut(control).set_totals(totals);
+            }
         }
-        self.transfers.pop(source);
-        self.transfers.push(peer, *payment);
-        let transfer = Transfer { payment: PaymentRecord::from(payment) };
-        core.channels.send(peer, Message::Transfer(transfer));
+        legs.iter().for_each(|_| self.transfers.pop(source));
+        self.send_legs(core, peer, legs);
         Some(())
     }
 }

@@ -6,6 +6,7 @@
 //! never after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 
 use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
@@ -24,13 +25,17 @@ use crate::execute::party::PartyRow as _;
 use crate::execute::payment::{PaymentContext, moved};
 use crate::limits::UNANSWERED_MAX;
 use crate::refusal::{Refusal, RuleBroken};
-use crate::resharding::{ShapeMessage, TransferMoved};
+use crate::resharding::{ExchangeLeg, ShapeMessage, TransferMoved};
 use crate::state::Core;
 use crate::state::parts::{InvalidPage, Pages, Part};
 use crate::state::roots::Root;
 use crate::user::UserChain;
+use crate::user::exchanges::LastLeg;
 
-/// Unanswered transfers, by the payee's chain.
+const NOT_THE_OLDEST: RuleBroken = RuleBroken("reply to a transfer that is not the oldest");
+
+/// Unanswered transfers, by the payee's chain. An exchange has an entry for each leg, and only its last leg pays a
+/// customer.
 #[derive(Debug, Clone)]
 pub(crate) struct Transfers {
     queues: BTreeMap<ChainId, Queue<InTransit>>,
@@ -107,7 +112,7 @@ impl Transfers {
         payers
     }
 
-    pub(super) fn push(&mut self, peer: ChainId, payment: Payment) {
+    fn push(&mut self, peer: ChainId, payment: Payment) {
         count_in(&mut self.payers, &payment);
         self.queues.entry(peer).or_default().push(InTransit { payment });
         self.stale = true;
@@ -190,19 +195,39 @@ impl Part for Transfers {
 impl UserChain {
     /// Whether another user chain may be sent a message that it must answer.
     pub(crate) fn can_ask(&self, core: &Core, peer: ChainId) -> bool {
-        self.transfers.unanswered(peer) + core.open_questions(peer) < UNANSWERED_MAX
+        self.can_ask_for(core, peer, 1)
+    }
+
+    /// The same for a message whose reply decides so many payments.
+    pub(crate) fn can_ask_for(&self, core: &Core, peer: ChainId, payments: usize) -> bool {
+        self.transfers.unanswered(peer) + core.open_questions(peer) + payments <= UNANSWERED_MAX
             && core.channels.can_send_request(peer)
             && !core.is_given_up(peer)
     }
 
-    /// The transfer that a reply of `peer` is about.
-    pub(super) fn oldest_transfer(
+    /// The transfer, or the legs of the exchange, that a reply of `peer` is about.
+    pub(super) fn oldest_legs(
         &self,
         peer: ChainId,
         id: PaymentId,
-    ) -> Result<Payment, RuleBroken> {
-        let oldest = self.transfers.to(peer).next().copied().filter(|payment| payment.id == id);
-        oldest.ok_or(RuleBroken("reply to a transfer that is not the oldest"))
+    ) -> Result<Vec<Payment>, RuleBroken> {
+        let sent = self.transfers.to(peer).enumerate().find(|(_, it)| it.credit.is_user());
+        let (place, _) = sent.filter(|(_, it)| it.id == id).ok_or(NOT_THE_OLDEST)?;
+        Ok(self.transfers.to(peer).take(place + 1).copied().collect())
+    }
+
+    /// Sends a transfer, or the last leg of an exchange. All legs then wait for the reply.
+    pub(crate) fn send_legs(&mut self, core: &mut Core, peer: ChainId, legs: &[Payment]) {
+        let message = match legs {
+            [] => return,
+            [transfer] => Message::Transfer(Transfer { payment: transfer.into() }),
+            [first, .., last] => {
+                let leg = ExchangeLeg { exchange: first.id, payer: first.debit, leg: last.into() };
+                ShapeMessage::ExchangeLeg(leg).into()
+            }
+        };
+        core.channels.send(peer, message);
+        legs.iter().for_each(|leg| self.transfers.push(peer, *leg));
     }
 
     /// Debits a payer and sends the transfer to the payee's chain.
@@ -232,8 +257,7 @@ impl UserChain {
         core.reserve_headroom(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         core.accounts.row_mut(control).set_totals(owed);
-        core.channels.send(peer, Message::Transfer(Transfer { payment: *context.record }));
-        self.transfers.push(peer, *payment);
+        self.send_legs(core, peer, from_ref(payment));
         self.write_for_policies(core, block, writes);
         Ok(moved(OutcomeCode::InTransit, previous_debit, Position::NONE))
     }
@@ -254,16 +278,10 @@ impl UserChain {
         if Movement::of(&payment) != Ok(Movement::User(UserMovement::UserToUser)) {
             return Err(RuleBroken("transfer of a payment that is not a transfer"));
         }
-        if !core.channels.can_send_reply(source) {
-            return Err(RuleBroken("too many unanswered transfers"));
-        }
-        let to = core.owner_of(payment.credit);
-        if core.shape.has_moves() && to != core.rules.chain {
-            let reply = ShapeMessage::TransferMoved(TransferMoved { id: payment.id, to });
-            core.channels.send(source, reply.into());
+        if core.redirect_transfer(source, &payment)? {
             return Ok(());
         }
-        let receipt = match self.credit_transfer(core, block, source, &payment) {
+        let receipt = match self.credit_transfer(core, block, source, &payment, None) {
             Ok(previous_credit) => moved(OutcomeCode::Committed, Position::NONE, previous_credit),
             Err(refusal) => refusal.into(),
         };
@@ -285,10 +303,18 @@ impl UserChain {
         source: ChainId,
         outcome: &TransferOutcome,
     ) -> Result<(), RuleBroken> {
-        let payment = self.oldest_transfer(source, outcome.id)?;
+        let legs = self.oldest_legs(source, outcome.id)?;
         if outcome.code.is_pending() {
             return Err(RuleBroken("reply that is not final"));
         }
+        let [payment] = legs[..] else {
+            self.check_end(core, source, &legs)?;
+            let end = match outcome.code {
+                OutcomeCode::Committed => LastLeg::Confirmed,
+                code => LastLeg::Refused(code),
+            };
+            return self.end_exchange(core, block, source, &legs, end);
+        };
         let position = block.late_position();
         let receipt = if outcome.code.is_committed() {
             moved(OutcomeCode::Committed, Position::NONE, Position::NONE)
@@ -302,12 +328,14 @@ impl UserChain {
     }
 
     /// Credits the payee as the next late outcome. Returns the position of the previous entry in its history.
+    /// The last leg of an exchange comes with the exchange's payer.
     pub(super) fn credit_transfer(
         &mut self,
         core: &mut Core,
         block: &mut Block,
         source: ChainId,
         payment: &Payment,
+        payer_of_exchange: Option<AccountId>,
     ) -> Result<Position, Refusal> {
         check_user_slot(payment.credit, &core.rules)?;
         core.check_asset(payment.asset)?;
@@ -318,10 +346,36 @@ impl UserChain {
         let credits = payee.credits_after(payment.amount)?;
         let overflow = OutcomeCode::AmountOverflow;
         let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;
-        let writes = self.check_payee(core, block.time, payment, credit)?;
+        let writes = match payer_of_exchange {
+            Some(payer) => self.check_exchange_payee(core, block.time, (payer, payment), credit)?,
+            None => self.check_payee(core, block.time, payment, credit)?,
+        };
         self.write_for_policies(core, block, writes);
         core.accounts.row_mut(control).set_totals(totals);
         Ok(core.accounts.row_mut(credit).credit(credits, block.late_position()))
+    }
+}
+
+impl Core {
+    /// If the payee is on another chain, replies with that chain and returns `true`.
+    ///
+    /// # Errors
+    /// [`RuleBroken`] if no reply fits the outbox.
+    pub(super) fn redirect_transfer(
+        &mut self,
+        source: ChainId,
+        payment: &Payment,
+    ) -> Result<bool, RuleBroken> {
+        if !self.channels.can_send_reply(source) {
+            return Err(RuleBroken("too many unanswered transfers"));
+        }
+        let to = self.owner_of(payment.credit);
+        let has_moved = self.shape.has_moves() && to != self.rules.chain;
+        if has_moved {
+            let reply = ShapeMessage::TransferMoved(TransferMoved { id: payment.id, to });
+            self.channels.send(source, reply.into());
+        }
+        Ok(has_moved)
     }
 }
 

@@ -32,6 +32,8 @@ pub fn effect(change: &ComplianceChange, charter: Option<&Charter>) -> String {
             signers.threshold,
             list(&signers.keys)
         ),
+        // An institution sets the keys of its own dealers without a resolution.
+        ComplianceChange::SetDealerKey(_) => "Let every institution register dealers.".to_owned(),
         ComplianceChange::SetQuota(QuotaChange { institution, quota }) => {
             let others = || "every institution without a quota of its own".to_owned();
             let holder = institution.map_or_else(others, |it| name(it, charter));

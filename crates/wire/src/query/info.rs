@@ -99,6 +99,7 @@ impl Query {
             | Self::Outcome(_)
             | Self::Clearing(ClearingQuery::Positions(_))
             | Self::ProveDocument(_)
+            | Self::ProveExchange(_)
             | Self::Events { account: None, .. } => (Concerned, Chains::All),
             Self::ProvePayment(_)
             | Self::ProveOutcome(_)
@@ -148,6 +149,7 @@ impl Query {
             | Self::ProveBlock(_)
             | Self::ProveRecord(_)
             | Self::ProveDocument(_)
+            | Self::ProveExchange(_)
             | Self::ProveClearing { .. } => Check::Certified,
             _ => Check::Confirmed,
         }

@@ -1,0 +1,86 @@
+//! Applies the policies to an exchange.
+//!
+//! The payer and the payee are each tested twice: for the payment between the two, and for their leg with the dealer.
+//! So neither a rule about the other party nor one about the dealer can be avoided. Each dealer is tested for the leg
+//! that it pays. A receipt names a rule only if it is that of a customer who pays: other institutions read it too.
+
+use std::slice::from_ref;
+
+use tributary_chain::policy::rule::Tested;
+use tributary_chain::terms::end_to_end;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, OutcomeCode, PaymentKind, TimeMs};
+
+use super::checks::{Checked, Tests, refuse};
+use crate::execute::block::Block;
+use crate::execute::payment::PaymentContext;
+use crate::refusal::{Refusal, ensure};
+use crate::state::Core;
+use crate::user::UserChain;
+
+impl UserChain {
+    /// `tests` has all legs in the order of the path, and the rows of the customers that are on this chain.
+    pub(crate) fn check_exchange_policies(
+        &self,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        Tests { legs, payer, payee }: Tests<'_>,
+    ) -> Checked {
+        let ([first, .., last], false) = (legs, core.compliance.policies().is_empty()) else {
+            return Ok(None);
+        };
+        let rule_on = |payment: Payment| match payer {
+            Some(row) => self.rule_on(core, block.time, Tested::Payer, from_ref(&payment), row),
+            None => (core.rule_on_merchant(from_ref(&payment)), None),
+        };
+        let (mut ruling, periods) = rule_on(end_to_end(first, last, first));
+        let (of_leg, _) = rule_on(as_tested(first));
+        let shown = |it: Refusal| if payer.is_some() { it } else { it.code.into() };
+        refuse(ruling.refusal.or(of_leg.refusal), OutcomeCode::PolicyRefused).map_err(shown)?;
+        for leg in &legs[1..] {
+            let of_dealer = core.rule_on_merchant(from_ref(&as_tested(leg)));
+            let is_free = of_dealer.refusal.is_none() && of_dealer.approvals.is_empty();
+            ensure(is_free, OutcomeCode::DealerUnavailable)?;
+        }
+        let mut writes = match payee {
+            Some(row) => self.check_exchange_payee(core, block.time, (first.debit, last), row)?,
+            None => None,
+        };
+        ruling.approvals.extend(of_leg.approvals.iter().cloned());
+        core.check_approvals(context, &ruling.approvals, block.time).map_err(shown)?;
+        let dearer = if of_leg.fee_sum() > ruling.fee_sum() { &of_leg } else { &ruling };
+        if let Some(payer) = payer.filter(|_| !dearer.fees.is_empty()) {
+            let fees = self.check_fees(core, block, context, (payer, from_ref(first)), dearer)?;
+            writes.get_or_insert_default().fees = Some(fees);
+        }
+        if let Some(renewed) = payer.zip(periods) {
+            writes.get_or_insert_default().periods.push(renewed);
+        }
+        Ok(writes)
+    }
+
+    /// For the customer in this row, whom the last leg of `payer`'s exchange pays.
+    pub(crate) fn check_exchange_payee(
+        &self,
+        core: &Core,
+        time: TimeMs,
+        (payer, last): (AccountId, &Payment),
+        row: u32,
+    ) -> Checked {
+        let kind = if payer.is_user() { PaymentKind::Transfer } else { last.kind };
+        let whole = Payment { kind, debit: payer, ..*last };
+        let checked = self.check_payee(core, time, last, row);
+        checked.and_then(|_| self.check_payee(core, time, &whole, row)).map_err(|it| it.code.into())
+    }
+}
+
+/// A leg has the kind that its customer or shop expects. A dealer's rules go by the accounts.
+fn as_tested(leg: &Payment) -> Payment {
+    let kind = match (leg.debit.is_user(), leg.credit.is_user()) {
+        (true, _) => PaymentKind::Payment,
+        (false, true) => PaymentKind::Payout,
+        (false, false) => PaymentKind::Transfer,
+    };
+    Payment { kind, ..*leg }
+}

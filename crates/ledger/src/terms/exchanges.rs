@@ -1,0 +1,235 @@
+//! An exchange: the payer pays a dealer in one currency, and a dealer pays the payee in another, all or none.
+//!
+//! ```text
+//! path → chain → authority → quotes → refunded sum → accounts → money → policies → headroom → book
+//! ```
+//!
+//! Each leg is a payment in one asset, so each asset balances by itself. No leg waits for a dealer's money. If the
+//! payee is a customer of another chain, every leg is debited now and stays in transit until that chain replies:
+//! see [`crate::user::exchanges`].
+
+use tributary_chain::terms::{ExchangeTerms, end_to_end};
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountId, Amount, ChainId, ExchangeStep, OutcomeCode, PaymentKind, PaymentRecord, Position,
+    Receipt,
+};
+
+use super::RefundedPayment;
+use crate::compliance::Tests;
+use crate::execute::block::Block;
+use crate::execute::movement::{check_user_slot, user_chain_of};
+use crate::execute::party::{Party, PartyRow as _};
+use crate::execute::payment::{PaymentContext, moved};
+use crate::limits::{PAYMENT_AMOUNT_MAX, PROXY_RESERVE};
+use crate::refusal::{Refusal, ensure};
+use crate::state::Core;
+use crate::state::id_window::Fingerprint;
+use crate::user::UserChain;
+
+const CHECKED: &str = "each account is in one leg, and all legs were checked";
+
+impl UserChain {
+    /// `is_proved` tells whether the proof of a refunded exchange holds.
+    pub(super) fn exchange(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        context: &PaymentContext<'_>,
+        (terms, is_proved): (&ExchangeTerms, bool),
+        fingerprint: Fingerprint,
+    ) -> Result<Receipt, Refusal> {
+        let (legs, whole) = core.check_path(context, terms)?;
+        let used_quotes = core.check_quotes(&terms.quotes, context, block.time)?;
+        core.check_turn(context)?;
+        let refunded = core.check_exchange_refund(block, &whole, terms, is_proved)?;
+        let payee_chain = user_chain_of(whole.credit, &core.rules.routes);
+        let peer = payee_chain.filter(|it| whole.credit.is_user() && *it != core.rules.chain);
+        self.check_accounts(core, &legs, peer.is_some())?;
+        let row_of = |account: AccountId| core.accounts.find(account).filter(|_| account.is_user());
+        let (payer, payee) = (row_of(whole.debit), row_of(whole.credit).filter(|_| peer.is_none()));
+        if let Some(payer) = payer {
+            context.check_owner(core.accounts.row(payer), core)?;
+        }
+        self.check_money(core, &legs, peer)?;
+        let tests = Tests { legs: &legs, payer, payee };
+        let writes = self.check_exchange_policies(core, block, context, tests)?;
+        core.clear_exchange(&legs, &whole, peer.is_some())?;
+
+        let receipt = self.book_exchange(core, block, context, (&legs, peer), fingerprint);
+        used_quotes.into_iter().for_each(|entry| core.terms.keys.insert(entry));
+        refunded.into_iter().for_each(|sum| core.keep_refunded(sum));
+        self.write_for_policies(core, block, writes);
+        Ok(receipt)
+    }
+
+    /// A dealer's trouble leaves the id and the key free, so that the payer can use them with another quote.
+    fn check_accounts(
+        &self,
+        core: &Core,
+        legs: &[Payment],
+        is_remote: bool,
+    ) -> Result<(), Refusal> {
+        let party = |account: AccountId| -> Option<Party> {
+            match account.is_user() {
+                true => core.accounts.get(account).filter(|it| it.is_party()).map(|it| it.party()),
+                false => self.proxies.get(account).map(|it| it.party()),
+            }
+        };
+        let [first, .., last] = legs else { return Err(OutcomeCode::QuoteInvalid.into()) };
+        let payer = party(first.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
+        let payee = party(last.credit).filter(|_| !is_remote);
+        ensure(is_remote || payee.is_some(), OutcomeCode::UnknownCreditAccount)?;
+        core.check_parties(&end_to_end(first, last, first), Some(payer), None)?;
+        core.check_parties(&end_to_end(first, last, last), None, payee)?;
+        for pair in legs.windows(2) {
+            // A dealer is not paid back anything, so it must be active whatever the kind of its leg.
+            let taken = Payment { kind: PaymentKind::Transfer, ..pair[0] };
+            let is_ready =
+                party(taken.credit).zip(party(pair[1].debit)).is_some_and(|(takes, gives)| {
+                    core.check_parties(&taken, None, Some(takes)).is_ok()
+                        && core.check_parties(&pair[1], Some(gives), None).is_ok()
+                });
+            ensure(is_ready, OutcomeCode::DealerUnavailable)?;
+        }
+        Ok(())
+    }
+
+    /// Besides a request for a float that is too low, it changes nothing.
+    fn check_money(
+        &mut self,
+        core: &mut Core,
+        legs: &[Payment],
+        peer: Option<ChainId>,
+    ) -> Result<(), Refusal> {
+        let (overflow, mut short) = (OutcomeCode::AmountOverflow, Vec::new());
+        for leg in legs {
+            if let Some(number) = self.proxies.find(leg.debit) {
+                let proxy = self.proxies.row(number);
+                proxy.after_payment(Amount::new(PROXY_RESERVE))?;
+                if proxy.waiting.is_some() || proxy.balance() < leg.amount {
+                    short.push(number);
+                } else {
+                    proxy.after_refund(leg.amount)?;
+                }
+            } else {
+                let payer = core.accounts.debit_row(leg.debit, None)?;
+                core.debits_after(payer, leg.amount)?;
+                core.accounts.row(payer).credits_after(Amount::ZERO)?;
+            }
+            match (self.proxies.get(leg.credit), peer) {
+                (Some(proxy), _) => _ = proxy.after_payment(Amount::new(PROXY_RESERVE))?,
+                (None, None) => {
+                    let payee = core.accounts.credit_row(leg.credit, None)?;
+                    core.accounts.row(payee).credits_after(leg.amount)?;
+                }
+                (None, Some(_)) => {}
+            }
+            if let Some(peer) = peer {
+                let control = core.control(peer, leg.asset).ok_or(OutcomeCode::UnknownAsset)?;
+                core.accounts.row(control).after_owing(leg.amount).ok_or(overflow)?;
+            }
+        }
+        short.iter().for_each(|number| self.request_float(core, *number));
+        ensure(short.is_empty(), OutcomeCode::FloatTooLow)?;
+        ensure(
+            peer.is_none_or(|it| self.can_ask_for(core, it, legs.len())),
+            OutcomeCode::LimitReached,
+        )
+    }
+
+    /// Returns the receipt of the submitted leg. The others are the next late outcomes.
+    fn book_exchange(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        context: &PaymentContext<'_>,
+        (legs, peer): (&[Payment], Option<ChainId>),
+        fingerprint: Fingerprint,
+    ) -> Receipt {
+        let own = context.payment;
+        let receipt = self.book_leg(core, block, (own, peer), context.position);
+        let detail = ExchangeStep::Accepted.to_detail(own.id);
+        for leg in legs.iter().filter(|leg| leg.id != own.id) {
+            let position = block.late_position();
+            let receipt = self.book_leg(core, block, (leg, peer), position);
+            core.window.insert(leg.id, fingerprint.of_further_legs(), receipt.code, position, None);
+            block.record_late(PaymentRecord::from(leg), Receipt { detail, ..receipt });
+        }
+        if let Some(peer) = peer {
+            self.send_legs(core, peer, legs);
+        }
+        Receipt { detail, ..receipt }
+    }
+
+    fn book_leg(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        (leg, peer): (&Payment, Option<ChainId>),
+        position: Position,
+    ) -> Receipt {
+        let previous_debit = match self.proxies.find(leg.debit) {
+            Some(number) => {
+                let counters = self.proxies.row(number).after_refund(leg.amount).expect(CHECKED);
+                let proxy = self.unsettled_mut(number, block);
+                proxy.counters = counters;
+                std::mem::replace(&mut proxy.last, position)
+            }
+            None => {
+                let payer = core.accounts.row_mut(core.accounts.find(leg.debit).expect(CHECKED));
+                payer.debit(payer.debits_after(leg.amount).expect(CHECKED), position)
+            }
+        };
+        let Some(peer) = peer else {
+            let credited = self.credit(core, block, leg.credit, leg.amount, position);
+            return moved(OutcomeCode::Committed, previous_debit, credited.expect(CHECKED));
+        };
+        let control = core.accounts.row_mut(core.control(peer, leg.asset).expect(CHECKED));
+        control.set_totals(control.after_owing(leg.amount).expect(CHECKED));
+        moved(OutcomeCode::InTransit, previous_debit, Position::NONE)
+    }
+}
+
+impl Core {
+    /// Returns the legs in the order of the path, and the payment between its ends with the payer's amount.
+    fn check_path(
+        &self,
+        context: &PaymentContext<'_>,
+        terms: &ExchangeTerms,
+    ) -> Result<(Vec<Payment>, Payment), Refusal> {
+        let own = context.payment;
+        let legs = terms.legs(own.id, own.reference).filter(|legs| legs.contains(own));
+        let legs = legs.ok_or(OutcomeCode::QuoteInvalid)?;
+        let whole = end_to_end(&legs[0], &legs[legs.len() - 1], &legs[0]);
+        check_user_slot(
+            if whole.debit.is_user() { whole.debit } else { whole.credit },
+            &self.rules,
+        )?;
+        self.check_sponsor_or_successor(context.institution, whole.debit)?;
+        for leg in &legs {
+            let is_possible =
+                self.check_asset(leg.asset).is_ok() && leg.amount.get() <= PAYMENT_AMOUNT_MAX;
+            ensure(is_possible, OutcomeCode::QuoteInvalid)?;
+            ensure(
+                leg.id == own.id || self.window.content_of(leg.id).is_none(),
+                OutcomeCode::IdReused,
+            )?;
+        }
+        Ok((legs, whole))
+    }
+
+    fn check_exchange_refund(
+        &self,
+        block: &Block,
+        whole: &Payment,
+        terms: &ExchangeTerms,
+        is_proved: bool,
+    ) -> Result<Option<RefundedPayment>, Refusal> {
+        let Some(refund) = &terms.refund else { return Ok(None) };
+        ensure(is_proved, OutcomeCode::ProofInvalid)?;
+        let original = refund.original.received().map(|it| (it, refund.original.last.header.time));
+        let original = original.filter(|_| whole.credit.is_user());
+        self.check_refund(whole, original, refund.refunded_before, block.time).map(Some)
+    }
+}

@@ -1,0 +1,162 @@
+//! An exchange whose payee is a customer of another chain.
+//!
+//! All its legs are debited, and their money is in the control accounts for that chain. They stand among the
+//! unanswered transfers, and only the last leg is sent. The reply ends all of them in one block: each is credited, or
+//! each goes back. Nothing else can end them, and no status or order of an account can stop that.
+
+use tributary_chain::Message;
+use tributary_chain::message::TransferOutcome;
+use tributary_chain::terms::end_to_end;
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountId, Amount, ChainId, ExchangeStep, OutcomeCode, PaymentKind, Position, Receipt,
+};
+
+use super::UserChain;
+use crate::execute::block::Block;
+use crate::execute::payment::moved;
+use crate::refusal::RuleBroken;
+use crate::resharding::ExchangeLeg;
+use crate::state::Core;
+
+const OVERFLOW: RuleBroken = RuleBroken("end of an exchange that overflows a total");
+
+/// How the last leg has ended.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum LastLeg {
+    /// The payee's chain has credited it.
+    Confirmed,
+    /// The payee has moved to this chain, and is credited. This is the previous entry in its history.
+    Credited(Position),
+    Refused(OutcomeCode),
+}
+
+impl UserChain {
+    /// Credits the last leg of another chain's exchange or refuses it, and sends the reply. A refusal has its outcome
+    /// on the payer's chain alone.
+    ///
+    /// The sender may have heard of dealers first, so this needs only the rules that can carry the message.
+    ///
+    /// # Errors
+    /// [`RuleBroken`] for a message that a correct chain never sends. Then nothing is changed.
+    pub(crate) fn exchange_in(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        source: ChainId,
+        ExchangeLeg { exchange, payer, leg: record }: ExchangeLeg,
+    ) -> Result<(), RuleBroken> {
+        let leg = record.parse().ok().filter(|it| {
+            (it.kind, it.debit.is_merchant(), it.credit.is_user())
+                == (PaymentKind::Payout, true, true)
+                && payer.is_user()
+                && !it.amount.is_zero()
+        });
+        let leg = leg.ok_or(RuleBroken("leg that cannot be the last of an exchange"))?;
+        if core.redirect_transfer(source, &leg)? {
+            return Ok(());
+        }
+        let code = match self.credit_transfer(core, block, source, &leg, Some(payer)) {
+            Ok(previous_credit) => {
+                let receipt = moved(OutcomeCode::Committed, Position::NONE, previous_credit);
+                let detail = ExchangeStep::Arrived.to_detail(exchange);
+                block.record_late(record, Receipt { detail, ..receipt });
+                receipt.code
+            }
+            Err(refusal) => refusal.code,
+        };
+        core.channels.send(source, Message::TransferOutcome(TransferOutcome { id: leg.id, code }));
+        Ok(())
+    }
+
+    /// Whether every total has room for either end of these legs.
+    pub(super) fn check_end(
+        &self,
+        core: &Core,
+        source: ChainId,
+        legs: &[Payment],
+    ) -> Result<(), RuleBroken> {
+        let has_room = |account, amount| match self.proxies.get(account) {
+            Some(proxy) => proxy.after_payment(amount).is_ok(),
+            None => core
+                .accounts
+                .get(account)
+                .is_some_and(|it| it.credits.checked_add(amount).is_some()),
+        };
+        let can_end = |leg: &Payment| {
+            let control = core.control(source, leg.asset).map(|it| core.accounts.row(it));
+            control.is_some_and(|it| it.after_being_owed(leg.amount).is_some())
+                && has_room(leg.debit, leg.amount)
+                && (leg.credit.is_user() || has_room(leg.credit, leg.amount))
+        };
+        if legs.iter().all(can_end) { Ok(()) } else { Err(OVERFLOW) }
+    }
+
+    /// Ends the oldest legs in transit to `source`, from the last to the first. They have passed
+    /// [`UserChain::check_end`].
+    pub(super) fn end_exchange(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        source: ChainId,
+        legs: &[Payment],
+        end: LastLeg,
+    ) -> Result<(), RuleBroken> {
+        let [first, .., last] = legs else { return Err(RuleBroken("exchange without a dealer")) };
+        let paid = |step: ExchangeStep, previous_credit| Receipt {
+            detail: step.to_detail(first.id),
+            ..moved(OutcomeCode::Committed, Position::NONE, previous_credit)
+        };
+        for leg in legs.iter().rev() {
+            let receipt = match (end, leg.credit.is_user()) {
+                (LastLeg::Refused(code), _) => {
+                    core.compliance.leave_out_returned(leg.debit, leg.amount);
+                    moved(code, self.release(core, block, source, leg, leg.debit)?, Position::NONE)
+                }
+                (LastLeg::Confirmed, true) => paid(ExchangeStep::Confirmed, Position::NONE),
+                (LastLeg::Credited(previous), true) => paid(ExchangeStep::Credited, previous),
+                (_, false) => paid(
+                    ExchangeStep::Credited,
+                    self.release(core, block, source, leg, leg.credit)?,
+                ),
+            };
+            self.transfers.pop(source);
+            core.decide_leg(block, leg, &end_to_end(first, last, first), receipt);
+        }
+        Ok(())
+    }
+
+    /// Pays a leg's money from the control account to `account`, as the next late outcome.
+    fn release(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        source: ChainId,
+        leg: &Payment,
+        account: AccountId,
+    ) -> Result<Position, RuleBroken> {
+        let control = core.accounts.row_mut(core.control(source, leg.asset).ok_or(OVERFLOW)?);
+        control.set_totals(control.after_being_owed(leg.amount).ok_or(OVERFLOW)?);
+        self.credit(core, block, account, leg.amount, block.late_position()).ok_or(OVERFLOW)
+    }
+
+    /// Credits a customer or a proxy, whatever its status. Returns the previous entry in its history, or `None` if
+    /// a total has no room.
+    pub(crate) fn credit(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        account: AccountId,
+        amount: Amount,
+        position: Position,
+    ) -> Option<Position> {
+        let Some(number) = self.proxies.find(account) else {
+            let customer = core.accounts.row_mut(core.accounts.find(account)?);
+            return Some(customer.credit(customer.credits.checked_add(amount)?, position));
+        };
+        let counters = self.proxies.row(number).after_payment(amount).ok()?;
+        let proxy = self.unsettled_mut(number, block);
+        proxy.counters = counters;
+        Some(std::mem::replace(&mut proxy.last, position))
+    }
+}
