@@ -9,12 +9,13 @@ use std::sync::Arc;
 use tributary_chain::terms::ProvedPayment;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::outcome::Subject;
+use tributary_ledger::proof::{BlockProof, ExchangeProof};
 use tributary_ledger::{Ledger, OutcomeProof};
 use tributary_replica::ExecutedBlock;
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    BlockHeight, ChainId, InstitutionId, OutcomeCode, PaymentKind, Position, Receipt,
+    BlockHeight, ChainId, InstitutionId, Link, OutcomeCode, PaymentKind, Position, Receipt,
 };
 use tributary_wire::query::PaymentFound;
 
@@ -34,6 +35,8 @@ pub struct Archive {
     pub unpaid: Vec<ArchivedPayment>,
     /// Outcomes of all other kinds of payments.
     pub others: Vec<ArchivedPayment>,
+    /// The submitted legs of committed exchanges. They are in the other lists too.
+    pub exchanges: Vec<ArchivedPayment>,
     /// Committed payments to merchants in blocks that a restore has lost.
     pub lost: Vec<ArchivedPayment>,
 }
@@ -117,18 +120,18 @@ impl Archive {
         for (index, (subject, receipt)) in (0..).zip(block.block.outcomes.iter(&block.body)) {
             let Subject::Payment(record) = subject else { continue };
             let Ok(payment) = record.parse() else { continue };
+            let archived =
+                ArchivedPayment { payment, receipt: *receipt, block: Arc::clone(block), index };
+            if receipt.code.is_committed() && receipt.link() == Some(Link::ExchangeOf(payment.id)) {
+                self.exchanges.push(archived.clone());
+            }
             let list = match (payment.kind, receipt.code, receipt.replay) {
                 (PaymentKind::Payment, OutcomeCode::Committed, false) => &mut self.paid,
                 (PaymentKind::Payment, OutcomeCode::Held, false) => &mut self.holds,
                 (PaymentKind::Payment, ..) => &mut self.unpaid,
                 _ => &mut self.others,
             };
-            list.push(ArchivedPayment {
-                payment,
-                receipt: *receipt,
-                block: Arc::clone(block),
-                index,
-            });
+            list.push(archived);
         }
     }
 }
@@ -137,6 +140,16 @@ impl ArchivedPayment {
     #[must_use]
     pub fn proof(&self) -> Option<ProvedPayment> {
         self.outcome_proof()?.into_payment()
+    }
+
+    /// For the submitted leg of an exchange.
+    #[must_use]
+    pub fn exchange_proof(&self) -> Option<ExchangeProof> {
+        let CertifiedBlock { block, body, descendants, certificate } = &*self.block;
+        let (header, descendants, certificate) =
+            (block.header.clone(), descendants.clone(), certificate.clone());
+        let proof = BlockProof { header, descendants, certificate, shape: None };
+        ExchangeProof::from_block(proof, body, &block.outcomes, self.payment.id)
     }
 
     #[must_use]

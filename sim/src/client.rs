@@ -33,7 +33,7 @@ const PENDING_US: u64 = 700_000;
 const RETRIES_ELSEWHERE_MAX: u32 = 60;
 /// The same after the faults, when no participant lies any more.
 const RETRIES_ELSEWHERE_HEALING_MAX: u32 = 15;
-/// From this attempt on, the front-end gives up an order that lacks headroom, an approval or consent to a fee.
+/// From this attempt on, the front-end gives up an order that lacks headroom, an approval, a float or the like.
 const HOPEFUL_ATTEMPTS_MAX: u32 = 4;
 /// An answer is lost on its way to the front-end.
 const FORGETS: Chance = Chance::percent(3);
@@ -104,6 +104,7 @@ impl Client {
         }
         let mut once = self.workload.clearing_orders(&mut orders, context);
         once.extend(self.workload.policy_orders(&mut orders, context));
+        once.extend(self.workload.dealer_orders(&mut orders, context));
         once.extend(self.workload.charter_orders(&mut orders, context));
         for once in once.chunks(SUBMISSION_ORDERS_MAX) {
             self.submit(once.to_vec(), context);

@@ -16,6 +16,9 @@ use crate::scenario::{Engine, Scenario};
 /// The asset of most accounts.
 pub const POUND: AssetId = AssetId::new(1);
 pub const EURO: AssetId = AssetId::new(2);
+/// This and the next one are in the genesis of a run with exchanges. The longest path needs four assets.
+pub const YEN: AssetId = AssetId::new(60);
+pub const KRONE: AssetId = AssetId::new(61);
 /// The operator of the cluster. It sponsors most accounts.
 pub const BANK: InstitutionId = InstitutionId::new(7);
 pub const SHOPS: InstitutionId = InstitutionId::new(8);
@@ -87,6 +90,12 @@ pub fn governing_key(number: u64) -> SigningKey {
     key(5, u32::try_from(number).unwrap_or(u32::MAX), 0)
 }
 
+/// A key that the dealer of this institution may register.
+#[must_use]
+pub fn dealer_key(institution: InstitutionId, number: u16) -> SigningKey {
+    key(6, institution.get(), number)
+}
+
 fn key(purpose: u8, number: u32, part: u16) -> SigningKey {
     let mut seed = [purpose; 32];
     seed[..4].copy_from_slice(&number.to_le_bytes());
@@ -110,6 +119,11 @@ fn genesis(scenario: &Scenario, users: &[ChainId], hf: ChainId) -> Genesis {
         parameters: scenario.parameters,
         ..tributary_testing::genesis(users, hf, |chain| first_keys(scenario, chain), institutions)
     };
+    if scenario.exchanges {
+        genesis
+            .assets
+            .extend([tributary_testing::asset(YEN, "JPY"), tributary_testing::asset(KRONE, "NOK")]);
+    }
     if scenario.engine == Engine::Bft {
         for entry in genesis.chains.iter_mut().filter(|it| scenario.gets_bft(it.id)) {
             entry.engine = EngineKind::Bft;

@@ -76,6 +76,9 @@ struct Args {
     /// Release policies with limits and fees, and let regulators block and seize. It implies upgrades.
     #[arg(long)]
     policies: bool,
+    /// Let dealers sign quotes, and pay through them in other currencies. It implies upgrades.
+    #[arg(long)]
+    exchanges: bool,
     /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
     #[arg(long, conflicts_with_all = ["growth", "sealing", "charter"])]
     restores: bool,
@@ -126,6 +129,7 @@ pub fn main() -> ExitCode {
         charter: args.charter,
         clearing: args.clearing,
         policies: args.policies,
+        exchanges: args.exchanges,
         restores: args.restores,
         wide: args.wide,
         long: args.long,

@@ -36,6 +36,7 @@ pub enum Item {
 pub struct Orders {
     all: Vec<Order>,
     with_keys: Vec<OrderNumber>,
+    exchanges: Vec<OrderNumber>,
     /// Number of registered keys of an institution beyond its first.
     pub further_keys: u16,
 }
@@ -98,6 +99,8 @@ impl Orders {
     pub fn add(&mut self, order: Order) -> OrderNumber {
         let number = OrderNumber::try_from(self.all.len()).unwrap_or(OrderNumber::MAX);
         self.with_keys.extend(order.has_key().then_some(number));
+        let is_exchange = order.terms.as_ref().is_some_and(|it| it.purpose.exchange().is_some());
+        self.exchanges.extend(is_exchange.then_some(number));
         self.all.push(order);
         number
     }
@@ -113,6 +116,11 @@ impl Orders {
     }
 
     #[must_use]
+    pub fn exchanges(&self) -> &[OrderNumber] {
+        &self.exchanges
+    }
+
+    #[must_use]
     pub fn len(&self) -> usize {
         self.all.len()
     }
@@ -124,16 +132,23 @@ impl Orders {
 }
 
 /// Whether this refuses the terms of one submission only. Another one under the same id may be
-/// executed: with more room, with another proof, or after the key's time.
+/// executed: with more room, with another proof, or after the key's time. That also holds for quotes, because
+/// their dealer's key may be registered later, and another chain's clock may be behind.
 #[must_use]
 pub const fn refuses_terms(code: OutcomeCode) -> bool {
-    use OutcomeCode::{KeyReused, LimitReached, PeriodTooLong, ProofInvalid, TooManyKeys};
+    use OutcomeCode::{
+        KeyReused, LimitReached, PeriodTooLong, ProofInvalid, QuoteExpired, QuoteInvalid,
+        QuoteUsed, TooManyKeys,
+    };
     matches!(code, KeyReused | LimitReached | PeriodTooLong | ProofInvalid | TooManyKeys)
+        || matches!(code, QuoteExpired | QuoteInvalid | QuoteUsed)
 }
 
-/// Whether the same payment may be accepted later, once the headroom or a policy has changed.
+/// Whether the same payment may be accepted later, once the headroom, a policy, a dealer or a float has changed.
 #[must_use]
 pub const fn may_pass_later(code: OutcomeCode) -> bool {
-    use OutcomeCode::{ApprovalMissing, FeeAboveMaximum, NoHeadroom};
-    matches!(code, ApprovalMissing | FeeAboveMaximum | NoHeadroom)
+    use OutcomeCode::{
+        ApprovalMissing, DealerUnavailable, FeeAboveMaximum, FloatTooLow, NoHeadroom,
+    };
+    matches!(code, ApprovalMissing | DealerUnavailable | FeeAboveMaximum | FloatTooLow | NoHeadroom)
 }

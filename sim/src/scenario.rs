@@ -31,6 +31,8 @@ const NEWEST_GENESIS: Chance = Chance::percent(15);
 const GROWTH: Chance = Chance::percent(25);
 /// Share of these whose genesis has the newest rules.
 const GROWS_AT_ONCE: Chance = Chance::percent(70);
+/// Share of runs with exchanges whose genesis has the newest rules in any case.
+const EXCHANGES_AT_ONCE: Chance = Chance::percent(60);
 /// Share of runs with upgrades that fill sealed pages.
 const SEALING: Chance = Chance::percent(10);
 /// Longest mean time between two orders of a front-end in such a run.
@@ -83,6 +85,8 @@ pub struct Scenario {
     pub clearing: bool,
     /// Whether there are policies and regulators. Only with `upgrades`.
     pub policies: bool,
+    /// Whether there are dealers, and two more assets. Only with `upgrades`.
+    pub exchanges: bool,
     /// The true time at which the run begins.
     pub start: TimeMs,
     /// When a backup is taken from which all nodes are restored, if they are. Not with `growth` or
@@ -143,6 +147,8 @@ pub struct Overrides {
     pub clearing: bool,
     /// Release policies, and appoint regulators. It implies upgrades.
     pub policies: bool,
+    /// Pay through dealers. It implies upgrades.
+    pub exchanges: bool,
     /// Restore the cluster from a backup. It excludes growth and sealing.
     pub restores: bool,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
@@ -158,7 +164,11 @@ pub struct Overrides {
 
 impl Overrides {
     fn needs_upgrades(&self) -> bool {
-        self.charter || self.clearing || self.policies || self.engine != Engine::Raft
+        self.charter
+            || self.clearing
+            || self.policies
+            || self.exchanges
+            || self.engine != Engine::Raft
     }
 }
 
@@ -214,6 +224,7 @@ impl Scenario {
             charter: given.charter,
             clearing: given.clearing,
             policies: given.policies,
+            exchanges: given.exchanges,
             start: START,
             backup_at_ms: None,
             limits: limits(&mut root.fork("limits")),
@@ -232,7 +243,7 @@ impl Scenario {
         let scenario = if given.lean { scenario.into_lean(given) } else { scenario };
         let restores = given.restores && !growth && !sealing && !given.charter;
         let scenario = if restores { scenario.with_restore() } else { scenario };
-        scenario.with_engine(given).near_midnight()
+        scenario.with_engine(given).near_midnight().with_early_dealers()
     }
 
     /// The backup is early, because two branches of the run repeat all that comes before it.
@@ -253,6 +264,14 @@ impl Scenario {
         };
         let start = midnight.minus_ms(prng.between(self.faulty_ms / 2, self.faulty_ms * 7 / 8));
         Self { start, ..self }
+    }
+
+    /// Dealers need the newest rules, and then some seconds for their accounts and floats.
+    fn with_early_dealers(mut self) -> Self {
+        if self.exchanges && Prng::new(self.seed).fork("exchanges").happens(EXCHANGES_AT_ONCE) {
+            self.parameters.rules = RULES_MAX;
+        }
+        self
     }
 
     #[must_use]
@@ -288,6 +307,7 @@ impl Scenario {
             (" --charter", given.charter),
             (" --clearing", given.clearing),
             (" --policies", given.policies),
+            (" --exchanges", given.exchanges),
             (" --restores", given.restores),
             (" --wide", given.wide),
             (" --long", given.long),

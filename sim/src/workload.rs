@@ -8,6 +8,7 @@ mod charter;
 mod clearing;
 mod customers;
 mod engine;
+mod exchanges;
 mod mistakes;
 mod operations;
 mod operator;
@@ -47,6 +48,8 @@ const WITH_TERMS: Chance = Chance::percent(55);
 const FOR_SEALING: Chance = Chance::percent(75);
 /// Share of orders that are made for policies, in a run with them.
 const FOR_POLICIES: Chance = Chance::percent(30);
+/// Share of orders that are exchanges, in a run with them.
+const EXCHANGES: Chance = Chance::percent(55);
 /// Share of orders that concern placement, in a run with growth.
 const PLACEMENT: Chance = Chance::percent(6);
 
@@ -64,6 +67,7 @@ pub struct Workload {
     shape_due_us: u64,
     validators_due_us: u64,
     engine_due_us: u64,
+    dealers_due_us: u64,
     members: charter::Members,
     customers: customers::Customers,
     clearing: clearing::Clearing,
@@ -110,6 +114,7 @@ impl Workload {
             shape_due_us: 0,
             validators_due_us: 0,
             engine_due_us: 0,
+            dealers_due_us: 0,
             members: charter::Members::default(),
             customers: customers::Customers::new(context),
             clearing: clearing::Clearing::default(),
@@ -143,6 +148,12 @@ impl Workload {
     }
 
     fn draw_order(&mut self, context: &mut Context) -> Option<Order> {
+        if context.scenario.exchanges
+            && self.prng.happens(EXCHANGES)
+            && let Some(order) = self.draw_exchange(context)
+        {
+            return Some(order);
+        }
         if context.scenario.sealing && self.prng.happens(FOR_SEALING) {
             return self.draw_for_sealing(context);
         }

@@ -22,6 +22,7 @@
 //! | refunds | the refunds of a payment never exceed it, and it was committed |
 //! | holds | captures never exceed a hold; held money is not spent; holds end |
 //! | splits | a split pays all of its legs or none |
+//! | exchanges | a quote pays once, over all chains; all legs commit or all come back; refunds are bounded |
 //! | added legs | a fee has its payment, and stays within the signed maximum; an order seizes once |
 //! | clearing | no debt exceeds its cover, no supply its maximum; windows are exact; a wire counts once |
 //! | channels | every message arrives exactly once, in order, unchanged |
@@ -63,6 +64,7 @@ mod concluded;
 mod conservation;
 mod durability;
 mod evidence;
+mod exchanges;
 mod liveness;
 mod model;
 pub(crate) mod names;
@@ -138,6 +140,7 @@ pub struct Checks {
     once: once::Once,
     accounts: accounts::AccountChecks,
     added_legs: added_legs::AddedLegs,
+    exchanges: exchanges::Exchanges,
     order: order::RequestOrder,
     terms: BTreeMap<ChainId, terms::TermsChecks>,
     tally: Tally,
@@ -177,6 +180,7 @@ impl Checks {
             once: once::Once::default(),
             accounts: accounts::AccountChecks::new(cluster),
             added_legs: added_legs::AddedLegs::default(),
+            exchanges: exchanges::Exchanges::default(),
             order: order::RequestOrder::default(),
             terms: cluster.chains.iter().map(|chain| (*chain, terms())).collect(),
             tally: Tally::default(),
@@ -267,6 +271,8 @@ impl Checks {
         self.report(accounts);
         let added = self.added_legs.executed(&body, &block.outcomes);
         self.report(added.map_err(Violation::at("added legs", header)));
+        let exchanges = self.exchanges.executed(header, &body, &block.outcomes, &mut self.tally);
+        self.report(exchanges.map_err(Violation::at("exchanges", header)));
         let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
         let authority = self.predicted.authority(header.chain);
         if let Some(terms) = self.terms.get_mut(&header.chain) {
@@ -389,6 +395,7 @@ impl Checks {
         let concluded = self.concluded.finish();
         self.check("concluded", concluded);
         self.check("order", self.order.finish());
+        self.check("exchanges", self.exchanges.finish());
         self.report(self.accounts.finish());
         self.finish_clearing();
     }

@@ -50,8 +50,9 @@ impl Once {
                     return Err(format!("{}, as a replay", place()));
                 }
             } else if is_kept(receipt.code) {
-                let goes_on = before.is_none_or(|before| before.is_pending() && late);
-                if !goes_on || (late && receipt.code.is_pending()) {
+                let goes_on = before.is_none_or(|before| before.is_pending() && late && !is_leg);
+                let begins_late = is_leg && receipt.exchange_step().is_some();
+                if !goes_on || (late && receipt.code.is_pending() && !begins_late) {
                     return Err(place());
                 }
                 self.decided.insert(key, receipt.code);

@@ -4,7 +4,7 @@ use tributary_chain::Body;
 use tributary_chain::terms::{self, Terms};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{InstitutionId, Link, Receipt, Signature};
+use tributary_types::{ExchangeStep, InstitutionId, Link, Receipt, Signature};
 
 /// Empty for a late outcome.
 #[derive(Debug, Clone, Copy, Default)]
@@ -39,4 +39,5 @@ pub fn with_terms<'a>(
 /// Whether a late outcome is the first of its id: that of a further leg, a fee or a seizure.
 pub fn is_added_leg(receipt: &Receipt) -> bool {
     matches!(receipt.link(), Some(Link::LegOf(_) | Link::FeeOf(_) | Link::SeizedBy(_)))
+        || receipt.exchange_step() == Some(ExchangeStep::Accepted)
 }

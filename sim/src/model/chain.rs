@@ -57,7 +57,7 @@ pub struct Chain {
     pub(super) channels: BTreeMap<ChainId, Channel>,
     /// On a user chain only.
     pub(super) proxies: BTreeMap<AccountId, Proxy>,
-    /// On a user chain only: transfers without an answer, oldest first.
+    /// On a user chain only: transfers and legs of exchanges without an answer, oldest first.
     pub(super) in_transit: BTreeMap<ChainId, VecDeque<Payment>>,
     /// On a user chain only.
     pub(super) settlement: Settlement,

@@ -170,7 +170,7 @@ impl Chain {
     }
 
     /// A payee of the same institution waits too, unless it is a proxy. An issuer never waits.
-    fn postpone(&mut self, payment: &Payment) {
+    pub(super) fn postpone(&mut self, payment: &Payment) {
         let (Payment { debit, credit, .. }, postponed) = (*payment, &mut self.block.postponed);
         postponed.insert(routing_account(debit, credit));
         if !is_to_other(payment)

@@ -1,10 +1,11 @@
-//! Policies and regulators: the HF chain publishes, releases and appoints, and tells the user chains.
+//! Policies, regulators and the keys of dealers: the HF chain publishes, releases and appoints, and tells the user chains.
 //!
 //! The model uses the types of policies and orders as plain data. It knows no quotas, and no limit on the number
 //! or size of policies and orders.
 
 mod checks;
 mod customers;
+mod exchanges;
 mod orders;
 mod rules;
 
@@ -15,10 +16,13 @@ use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::message::MerchantNotice;
 use tributary_chain::policy::release::Release;
 use tributary_chain::policy::{PolicyId, PolicyVersion};
+use tributary_chain::quote::DealerKey;
 use tributary_chain::regulator::Regulator;
 use tributary_chain::set_rules::SetRules;
-use tributary_types::OutcomeCode::{Malformed, RegistryConflict, Unauthorized, WrongChain};
-use tributary_types::{AccountId, ChainId, InstitutionId};
+use tributary_types::OutcomeCode::{
+    Malformed, RegistryConflict, Unauthorized, WeakKey, WrongChain,
+};
+use tributary_types::{AccountClass, AccountId, ChainId, InstitutionId, PublicKey};
 
 pub(super) use self::checks::Passed;
 pub(super) use self::customers::Counters;
@@ -27,6 +31,9 @@ use super::chain::{Chain, Refused};
 use super::difference::{Difference, expect};
 use super::growth::Note;
 use super::operations::check_right;
+
+/// Most accounts in one change of a dealer's key.
+const DEALER_ACCOUNTS_MAX: usize = 64;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Compliance {
@@ -45,6 +52,7 @@ pub(super) struct InForce {
     /// Each with the versions that it names.
     pub(super) releases: BTreeMap<PolicyId, (Release, Vec<PolicyVersion>)>,
     pub(super) regulators: Vec<Regulator>,
+    pub(super) dealers: BTreeMap<AccountId, PublicKey>,
 }
 
 /// What the HF chain tells a user chain.
@@ -55,6 +63,9 @@ pub(super) enum Update {
     Only(Vec<PolicyId>),
     Regulators(Vec<Regulator>),
     Quotas,
+    DealerKey(DealerKey),
+    /// No other account has a key.
+    Dealers(Vec<(AccountId, PublicKey)>),
 }
 
 impl InForce {
@@ -70,6 +81,13 @@ impl InForce {
             Update::Only(kept) => self.releases.retain(|policy, _| kept.contains(policy)),
             Update::Regulators(all) => self.regulators.clone_from(all),
             Update::Quotas => {}
+            Update::DealerKey(DealerKey { accounts, key: Some(key) }) => {
+                self.dealers.extend(accounts.iter().map(|account| (*account, *key)));
+            }
+            Update::DealerKey(revoked) => {
+                self.dealers.retain(|it, _| !revoked.accounts.contains(it))
+            }
+            Update::Dealers(all) => self.dealers = all.iter().copied().collect(),
         }
     }
 }
@@ -98,6 +116,7 @@ impl Chain {
             ComplianceChange::Release(release) => self.check_release(*release)?,
             ComplianceChange::Appoint(regulator) => self.appoint(regulator)?,
             ComplianceChange::SetQuota(_) => return Err(WrongChain.into()),
+            ComplianceChange::SetDealerKey(change) => self.check_dealer_key(change)?,
         };
         self.announce(&Note::Compliance(update.clone(), self.current.version).into())?;
         self.compliance.in_force.apply(&update);
@@ -168,6 +187,23 @@ impl Chain {
         Ok((Update::Regulators(all), line))
     }
 
+    fn check_dealer_key(&mut self, change: &DealerKey) -> Result<(Update, &'static str), Refused> {
+        let DealerKey { accounts, key } = change;
+        let is_own = |it: &AccountId| {
+            it.class() == AccountClass::Hf && it.institution() == accounts[0].institution()
+        };
+        if accounts.len() > DEALER_ACCOUNTS_MAX || !accounts.iter().all(is_own) {
+            self.tally(Err((Malformed, "dealers: key refused, not own merchants")))?;
+        }
+        let line = match key {
+            Some(key) if key.is_weak() => return Err(WeakKey.into()),
+            _ if accounts.is_empty() => "dealers: allowed by the operator",
+            Some(_) => "dealers: key set",
+            None => "dealers: key revoked",
+        };
+        Ok((Update::DealerKey(change.clone()), line))
+    }
+
     fn check_institutions(&self, all: &[InstitutionId]) -> Result<(), Refused> {
         let are_known = all.iter().all(|it| self.registry.institutions.contains_key(it));
         if are_known { Ok(()) } else { Err(RegistryConflict.into()) }
@@ -211,15 +247,21 @@ impl Chain {
         if !in_force.releases.is_empty() {
             self.block.seen.push("policies: reach a joining chain");
         }
+        if !in_force.dealers.is_empty() {
+            self.block.seen.push("dealers: reach a joining chain");
+        }
         Ok(())
     }
 }
 
 /// `None` for what belongs to the cluster.
-pub(super) const fn owner_of(change: &ComplianceChange) -> Option<InstitutionId> {
+pub(super) fn owner_of(change: &ComplianceChange) -> Option<InstitutionId> {
     match change {
         ComplianceChange::Publish(table) => table.policy.owner,
         ComplianceChange::Release(release) => release.policy.owner,
+        ComplianceChange::SetDealerKey(change) => {
+            change.accounts.first().map(|it| it.institution())
+        }
         ComplianceChange::Appoint(_) | ComplianceChange::SetQuota(_) => None,
     }
 }

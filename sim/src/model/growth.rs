@@ -11,7 +11,9 @@ use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
 use tributary_chain::{Header, ValidatorSet};
 use tributary_routing::RouteTable;
-use tributary_types::{AccountId, AssetId, ChainId, PaymentId, Slot, SlotRange, TimeMs};
+use tributary_types::{
+    AccountId, AssetId, ChainId, PaymentId, PaymentRecord, Slot, SlotRange, TimeMs,
+};
 
 use self::former_owners::{Answer, FormerOwner};
 pub(super) use self::former_owners::{Item, Question};
@@ -82,6 +84,8 @@ pub(super) enum Note {
     Answers(Vec<(Question, Answer)>),
     /// The payee of this transfer is on that chain.
     TransferMoved(PaymentId, ChainId),
+    /// The id of an exchange, its payer, and its last leg.
+    ExchangeLeg(PaymentId, AccountId, PaymentRecord),
 }
 
 impl Shape {
@@ -178,6 +182,10 @@ impl Chain {
             Note::TransferMoved(id, to) => {
                 let followed = self.follow_payee(source, *id, *to);
                 return followed.ok_or_else(|| self.differs("a moved transfer", "the oldest", id));
+            }
+            Note::ExchangeLeg(id, payer, leg) => {
+                let taken = self.take_leg(source, (*id, *payer), leg);
+                return taken.ok_or_else(|| self.differs("a last leg", "well-formed", leg));
             }
         }
         Ok(())

@@ -25,7 +25,7 @@ pub struct Decided {
 pub enum Content {
     Payment(PaymentRecord),
     WithTerms(Box<Request>),
-    /// A further leg of a split, a fee or a seizure. No submission repeats it.
+    /// A further leg of a split or an exchange, a fee or a seizure. No submission repeats it.
     Leg,
     Operation(Operation),
 }
@@ -106,14 +106,17 @@ impl Ids {
 #[must_use]
 pub fn is_kept(code: OutcomeCode) -> bool {
     use OutcomeCode::{
-        ApprovalMissing, Expired, FeeAboveMaximum, FromFuture, IdReused, KeyReused, LimitReached,
-        Malformed, Moved, NoHeadroom, OwnerSignatureInvalid, OwnerSignatureMissing, PeriodTooLong,
-        ProofInvalid, TooManyKeys, Unauthorized, UnknownKey, WrongChain,
+        ApprovalMissing, DealerUnavailable, Expired, FeeAboveMaximum, FloatTooLow, FromFuture,
+        IdReused, KeyReused, LimitReached, Malformed, Moved, NoHeadroom, OwnerSignatureInvalid,
+        OwnerSignatureMissing, PeriodTooLong, ProofInvalid, QuoteExpired, QuoteInvalid, QuoteUsed,
+        TooManyKeys, Unauthorized, UnknownKey, WrongChain,
     };
     let again = [
         ApprovalMissing,
+        DealerUnavailable,
         Expired,
         FeeAboveMaximum,
+        FloatTooLow,
         FromFuture,
         IdReused,
         KeyReused,
@@ -125,6 +128,9 @@ pub fn is_kept(code: OutcomeCode) -> bool {
         OwnerSignatureMissing,
         PeriodTooLong,
         ProofInvalid,
+        QuoteExpired,
+        QuoteInvalid,
+        QuoteUsed,
         TooManyKeys,
         Unauthorized,
         UnknownKey,

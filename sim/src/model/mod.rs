@@ -13,7 +13,7 @@
 //! validators, departures and placement rules, no fixed limits on keys, holds and refunded payments or
 //! on their expiry in one block, no group that needs several messages for its accounts or holds, and no
 //! lying quorums. Other checks cover a lying quorum. In clearing it has no warnings, and no limit on
-//! members, turnovers and the journal. It has no quotas, and no limit on policies and orders.
+//! members, turnovers and the journal. It has no quotas, and no limit on policies, orders and dealers.
 //!
 //! Read [`chain`] first, then [`payments`].
 

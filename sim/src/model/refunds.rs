@@ -49,20 +49,34 @@ impl Chain {
     /// refunds and the float, or only the float if the balance is below the low mark. If the outbox
     /// has no room, the request is repeated later.
     pub(super) fn ask_for_funds(&mut self, id: AccountId) {
-        let (hf_chain, version) = (self.rules.hf_chain, self.version());
-        let requests = self.proxies.values().filter(|proxy| proxy.request.is_some()).count();
-        let Some(channel) = self.channels.get_mut(&hf_chain) else { return };
-        let Some(proxy) = self.proxies.get_mut(&id) else { return };
-        let amount = proxy.missing_funds(version, self.shape.keeps_floats);
-        let wanted = amount > 0 && proxy.request.is_none();
-        let most = version.fund_requests_max;
-        let sent = wanted && requests < most && channel.has_room_for_request();
-        if sent {
-            proxy.request = Some(Request { amount, covered: proxy.waiting.len() });
-            let (asset, amount) = (proxy.asset, Amount::new(amount));
-            channel.send(Message::FundRequest(FundRequest { account: id, asset, amount }));
+        let Some(proxy) = self.proxies.get(&id) else { return };
+        let amount = proxy.missing_funds(self.version(), self.shape.keeps_floats);
+        let asking = amount > 0 && proxy.request.is_none() && !self.send_request(id, amount);
+        self.proxies.entry(id).and_modify(|it| it.asking = asking);
+    }
+
+    /// After an exchange for which it had too little, a proxy requests its float even above the low mark. That
+    /// request is not repeated.
+    pub(super) fn ask_for_float(&mut self, id: AccountId) {
+        let Some(proxy) = self.proxies.get(&id) else { return };
+        let amount = proxy.float.target.get().saturating_sub(proxy.totals.balance());
+        let is_idle = proxy.request.is_none() && proxy.waiting.is_empty() && !proxy.asking;
+        if amount > 0 && is_idle && self.send_request(id, amount) {
+            self.block.seen.push("exchange: a float is requested");
         }
-        proxy.asking = wanted && !sent;
+    }
+
+    /// Returns whether there was room for the request.
+    fn send_request(&mut self, id: AccountId, amount: u128) -> bool {
+        let requests = self.proxies.values().filter(|proxy| proxy.request.is_some()).count();
+        let is_allowed = requests < self.version().fund_requests_max;
+        let channel = self.channels.get_mut(&self.rules.hf_chain);
+        let channel = channel.filter(|it| is_allowed && it.has_room_for_request());
+        let Some((channel, proxy)) = channel.zip(self.proxies.get_mut(&id)) else { return false };
+        proxy.request = Some(Request { amount, covered: proxy.waiting.len() });
+        let (asset, amount) = (proxy.asset, Amount::new(amount));
+        channel.send(Message::FundRequest(FundRequest { account: id, asset, amount }));
+        true
     }
 
     /// Applies the answer of the HF chain. Refunds that the merchant cannot pay are refused.

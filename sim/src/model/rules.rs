@@ -58,6 +58,8 @@ pub struct Version {
     pub(super) has_split_captures: bool,
     /// A user can give back a transfer with its proof.
     pub(super) has_returns: bool,
+    /// A payment can pass through dealers, and arrive in another asset.
+    pub(super) has_exchanges: bool,
     /// A user to whom a refund waits cannot be closed.
     pub(super) closing_awaits_refunds: bool,
     /// The chain takes ballots.
@@ -89,6 +91,7 @@ impl Version {
             has_documents: number >= 8,
             has_split_captures: number >= 8,
             has_returns: number >= 8,
+            has_exchanges: number >= 8,
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
             has_signers: number >= 8,

@@ -1,13 +1,16 @@
 //! Payments with terms: the order of their checks, and what a chain keeps for them.
 
+mod exchanges;
 mod holds;
 mod keys;
 mod pages;
+mod quotes;
 mod refunds;
 mod splits;
 
 use std::collections::BTreeMap;
 
+use tributary_chain::quote::SignedQuote;
 use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::payment::Payment;
@@ -17,8 +20,9 @@ use tributary_types::{
 
 pub(super) use self::holds::Hold;
 pub(super) use self::keys::Key;
+use self::quotes::between_ends;
 pub(super) use self::refunds::Refunded;
-use self::refunds::name_of_sum;
+use self::refunds::{name_of_sum, received_by_exchange};
 use super::chain::{Chain, Refused, SignedPayment, replay};
 use super::difference::{Difference, expect};
 use super::growth::Item;
@@ -57,9 +61,11 @@ struct Pending {
 pub struct Request {
     payment: Payment,
     key: Option<u128>,
-    /// `None` for a refund.
+    /// `None` for a refund or an exchange.
     purpose: Option<Purpose>,
-    refund: Option<(Option<Amount>, PaymentRecord)>,
+    quotes: Option<Vec<SignedQuote>>,
+    /// With the refunded payment, or both ends of the refunded exchange.
+    refund: Option<(Option<Amount>, Vec<PaymentRecord>)>,
     document: Option<DocumentFingerprint>,
     fee_max: Option<Amount>,
 }
@@ -67,7 +73,16 @@ pub struct Request {
 impl Request {
     fn new(payment: Payment, terms: &Terms) -> Self {
         let (purpose, refund) = match &terms.purpose {
-            Purpose::Refund(it) => (None, Some((it.refunded_before, it.original.record))),
+            Purpose::Refund(it) => (None, Some((it.refunded_before, vec![it.original.record]))),
+            Purpose::Exchange(it) => {
+                let refund = it.refund.as_ref();
+                (
+                    None,
+                    refund.map(|it| {
+                        (it.refunded_before, vec![it.original.first, it.original.last.record])
+                    }),
+                )
+            }
             other => (Some(other.clone()), None),
         };
         let payment = Payment { id: PaymentId::new(TimeMs::new(0), [0; 10]), ..payment };
@@ -75,6 +90,7 @@ impl Request {
             payment,
             key: terms.key.map(|key| key.hash),
             purpose,
+            quotes: terms.purpose.exchange().map(|it| it.quotes.clone()),
             refund,
             document: terms.document,
             fee_max: terms.fee_max,
@@ -123,12 +139,13 @@ impl Chain {
             || (terms.fee_max.is_some() || terms.approval.is_some())
                 && !self.version().has_compliance
             || terms.purpose.is_split_capture() && !self.version().has_split_captures
+            || terms.purpose.exchange().is_some() && !self.version().has_exchanges
         {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, request) = (signed.payment.id, Request::new(signed.payment, terms));
         let content = Content::WithTerms(Box::new(request.clone()));
-        let item = Item::of_payment(&signed.payment, &content);
+        let item = Item::of_payment(&between_ends(signed), &content);
         if let Some(key) = terms.key {
             if self.shape.has_moves {
                 self.check_slot(item.account)?;
@@ -156,6 +173,10 @@ impl Chain {
         if receipt.code.is_pending() {
             let refund_of = match &terms.purpose {
                 Purpose::Refund(it) => it.original.record.parse().ok().map(|it| name_of_sum(&it)),
+                Purpose::Exchange(it) => it
+                    .refund
+                    .as_ref()
+                    .and_then(|it| Some(name_of_sum(&received_by_exchange(&it.original)?))),
                 _ => None,
             };
             let tag = new.as_ref().map(|(key, _)| key.scope.tag());
@@ -174,7 +195,7 @@ impl Chain {
         signed: SignedPayment<'_>,
         purpose: &Purpose,
     ) -> Result<Receipt, Refused> {
-        if *purpose != Purpose::Plain {
+        if !matches!(purpose, Purpose::Plain | Purpose::Exchange(_)) {
             self.check_purpose(signed, purpose)?;
             let ends_open_hold = purpose
                 .named_hold()
@@ -191,6 +212,7 @@ impl Chain {
             Purpose::SplitCapture(it) => self.capture(&signed.payment, it.hold, &it.legs),
             Purpose::Void(hold) => self.void(&signed.payment, *hold),
             Purpose::Split(legs) => self.split(signed, legs),
+            Purpose::Exchange(exchange) => self.exchange(signed, exchange),
         }
     }
 
@@ -229,10 +251,13 @@ impl Chain {
             (key.code, key.position) = (receipt.code, position);
         }
         if let Some(original) = pending.and_then(|it| it.refund_of) {
-            if receipt.code == OutcomeCode::Committed {
+            if receipt.code != OutcomeCode::Committed {
+                self.terms
+                    .refunded
+                    .entry(original)
+                    .and_modify(|(it, _)| it.sum -= payment.amount.get());
+            } else if receipt.link().is_none() {
                 receipt = linked(receipt, Link::RefundOf(original.1));
-            } else if let Some((refunded, _)) = self.terms.refunded.get_mut(&original) {
-                refunded.sum -= payment.amount.get();
             }
         }
         self.block.late.push((PaymentRecord::from(payment), receipt));

@@ -1,14 +1,26 @@
-//! Transfers between users of different chains.
+//! Transfers and exchanges between users of different chains. All legs of an exchange stay in transit until the
+//! answer to its last one.
 
 use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, OutcomeCode, PaymentId, PaymentRecord, Position, Receipt};
+use tributary_types::{
+    AccountId, ChainId, ExchangeStep, OutcomeCode, PaymentId, PaymentRecord, Position, Receipt,
+};
 
 use super::chain::{Chain, NO_ENTRY, Refused, SignedPayment, moved};
 use super::growth::Note;
 use super::payments::{check_available, check_shape};
 use super::rules::{TOTAL_MAX, UNANSWERED_MAX};
+
+/// How a transfer or a last leg has ended.
+#[derive(Clone, Copy)]
+enum End {
+    CreditedThere,
+    /// The payee has moved to the payer's chain. This is its previous entry.
+    CreditedHere(Position),
+    Refused(OutcomeCode),
+}
 
 impl Chain {
     /// Debits the payer and sends the money to the payee's chain.
@@ -28,28 +40,37 @@ impl Chain {
         if credits > TOTAL_MAX || !self.may_owe(peer, payment.asset, amount) {
             return Err(OutcomeCode::AmountOverflow.into());
         }
-        if !self.can_ask(peer) {
+        if !self.can_ask(peer, 1) {
             return Err(OutcomeCode::LimitReached.into());
         }
         let passed = self.check_policies(signed, &[*payment])?;
         self.check_headroom(&[*payment], "clearing: no headroom, transfer")?;
-        self.ask_for_credit(peer, payment);
+        self.ask_for_credit(peer, &[*payment]);
         let previous_debit = self.debit(payment.debit, amount, self.block.position());
         self.follow_policies(passed);
         Ok(moved(OutcomeCode::InTransit, previous_debit, NO_ENTRY))
     }
 
-    fn can_ask(&self, peer: ChainId) -> bool {
+    pub(super) fn can_ask(&self, peer: ChainId, legs: usize) -> bool {
         self.channels.get(&peer).is_some_and(|channel| channel.has_room_for_request())
-            && self.in_transit.get(&peer).is_none_or(|open| open.len() < UNANSWERED_MAX)
+            && self.in_transit.get(&peer).is_none_or(|open| open.len() + legs <= UNANSWERED_MAX)
     }
 
-    fn ask_for_credit(&mut self, peer: ChainId, payment: &Payment) {
-        if let Some(channel) = self.channels.get_mut(&peer) {
-            channel.send(Message::Transfer(Transfer { payment: PaymentRecord::from(payment) }));
+    /// `legs` has a transfer, or all legs of an exchange.
+    pub(super) fn ask_for_credit(&mut self, peer: ChainId, legs: &[Payment]) {
+        match (self.channels.get_mut(&peer), legs) {
+            (Some(channel), [transfer]) => {
+                channel.send(Message::Transfer(Transfer { payment: transfer.into() }))
+            }
+            (Some(channel), [first, .., last]) => {
+                channel.send(Note::ExchangeLeg(first.id, first.debit, last.into()))
+            }
+            _ => {}
         }
-        self.in_transit.entry(peer).or_default().push_back(*payment);
-        self.owe(peer, payment.asset, payment.amount.get());
+        for leg in legs {
+            self.in_transit.entry(peer).or_default().push_back(*leg);
+            self.owe(peer, leg.asset, leg.amount.get());
+        }
     }
 
     /// Credits or refuses a transfer from another chain, and answers it.
@@ -60,14 +81,38 @@ impl Chain {
             self.channels.get_mut(&source)?.send(Note::TransferMoved(payment.id, owner));
             return Some(());
         }
-        let position = self.block.late_position();
-        let receipt = match self.credit_transfer(source, &payment, position) {
+        let receipt = match self.credit_transfer(source, &payment, None) {
             Ok(previous_credit) => moved(OutcomeCode::Committed, NO_ENTRY, previous_credit),
             Err(refused) => refused.receipt(),
         };
         self.block.late.push((transfer.payment, receipt));
         let answer = TransferOutcome { id: payment.id, code: receipt.code };
         self.channels.get_mut(&source)?.send(Message::TransferOutcome(answer));
+        Some(())
+    }
+
+    /// As [`Chain::take_transfer`], for the last leg of `payer`'s exchange. A refusal has no outcome here.
+    pub(super) fn take_leg(
+        &mut self,
+        source: ChainId,
+        (exchange, payer): (PaymentId, AccountId),
+        record: &PaymentRecord,
+    ) -> Option<()> {
+        let leg = record.parse().ok()?;
+        if let Some(owner) = self.elsewhere(leg.credit).filter(|_| self.shape.has_moves) {
+            self.channels.get_mut(&source)?.send(Note::TransferMoved(leg.id, owner));
+            return Some(());
+        }
+        let credited = self.credit_transfer(source, &leg, Some(payer));
+        if let Ok(previous) = credited {
+            let detail = ExchangeStep::Arrived.to_detail(exchange);
+            let receipt = Receipt { detail, ..moved(OutcomeCode::Committed, NO_ENTRY, previous) };
+            self.block.late.push((*record, receipt));
+        }
+        let code = credited.map_or_else(|refused| refused.code, |_| OutcomeCode::Committed);
+        self.channels
+            .get_mut(&source)?
+            .send(Message::TransferOutcome(TransferOutcome { id: leg.id, code }));
         Some(())
     }
 
@@ -78,16 +123,12 @@ impl Chain {
         source: ChainId,
         outcome: &TransferOutcome,
     ) -> Option<()> {
-        let payment = self.in_transit.get_mut(&source)?.pop_front()?;
-        if payment.id != outcome.id || outcome.code.is_pending() {
-            return None;
+        let legs = self.take_oldest(source, outcome.id)?;
+        match outcome.code {
+            code if code.is_pending() => None,
+            OutcomeCode::Committed => self.end_transit(source, &legs, End::CreditedThere),
+            code => self.end_transit(source, &legs, End::Refused(code)),
         }
-        if outcome.code == OutcomeCode::Committed {
-            self.count(&payment);
-            self.decide(&payment, moved(outcome.code, NO_ENTRY, NO_ENTRY));
-            return Some(());
-        }
-        self.return_money(source, &payment, outcome.code)
     }
 
     /// `source` says that the payee of the oldest transfer is on the chain `named`. The transfer goes
@@ -98,26 +139,61 @@ impl Chain {
         id: PaymentId,
         named: ChainId,
     ) -> Option<()> {
-        let payment = self.in_transit.get_mut(&source)?.pop_front().filter(|it| it.id == id)?;
-        let Some(owner) = self.elsewhere(payment.credit) else {
-            return match self.credit_transfer(source, &payment, self.block.late_position()) {
-                Ok(previous) => {
-                    self.count(&payment);
-                    self.decide(&payment, moved(OutcomeCode::Committed, NO_ENTRY, previous));
-                    Some(())
-                }
-                Err(refused) => self.return_money(source, &payment, refused.code),
-            };
+        let legs = self.take_oldest(source, id)?;
+        let (last, payer) = (legs.last()?, (legs.len() > 1).then(|| legs[0].debit));
+        self.block.seen.extend(payer.map(|_| "exchange: follows its payee"));
+        let Some(owner) = self.elsewhere(last.credit) else {
+            let credited = self.credit_transfer(source, last, payer);
+            let end = credited.map_or_else(|refused| End::Refused(refused.code), End::CreditedHere);
+            return self.end_transit(source, &legs, end);
         };
         let next = match id.time() >= self.oldest_id() {
-            true => [named, source].into_iter().find(|peer| self.can_ask(*peer)),
-            false => Some(owner).filter(|owner| *owner != source && self.can_ask(*owner)),
+            true => [named, source].into_iter().find(|peer| self.can_ask(*peer, legs.len())),
+            false => {
+                Some(owner).filter(|owner| *owner != source && self.can_ask(*owner, legs.len()))
+            }
         };
         let Some(next) = next else {
-            return self.return_money(source, &payment, OutcomeCode::TooManyWaiting);
+            return self.end_transit(source, &legs, End::Refused(OutcomeCode::TooManyWaiting));
         };
-        self.be_owed(source, payment.asset, payment.amount.get())?;
-        self.ask_for_credit(next, &payment);
+        legs.iter().try_for_each(|leg| self.be_owed(source, leg.asset, leg.amount.get()))?;
+        self.ask_for_credit(next, &legs);
+        Some(())
+    }
+
+    /// Removes the oldest transfer, or the legs of the oldest exchange. The one that pays a user must have this id.
+    fn take_oldest(&mut self, source: ChainId, id: PaymentId) -> Option<Vec<Payment>> {
+        let open = self.in_transit.get_mut(&source)?;
+        let last =
+            open.iter().position(|it| it.credit.is_user()).filter(|at| open[*at].id == id)?;
+        Some(open.drain(..=last).collect())
+    }
+
+    /// The last leg has its outcome first.
+    fn end_transit(&mut self, source: ChainId, legs: &[Payment], end: End) -> Option<()> {
+        for leg in legs.iter().rev() {
+            let (step, previous) = match end {
+                End::Refused(code) => {
+                    self.return_money(source, leg, code)?;
+                    continue;
+                }
+                _ if !leg.credit.is_user() => {
+                    self.be_owed(source, leg.asset, leg.amount.get())?;
+                    (
+                        ExchangeStep::Credited,
+                        self.credit(leg.credit, leg.amount.get(), self.block.late_position()),
+                    )
+                }
+                End::CreditedHere(previous) => (ExchangeStep::Credited, previous),
+                End::CreditedThere => (ExchangeStep::Confirmed, NO_ENTRY),
+            };
+            let mut receipt = moved(OutcomeCode::Committed, NO_ENTRY, previous);
+            if legs.len() > 1 {
+                receipt.detail = step.to_detail(legs[0].id);
+            }
+            self.count(leg);
+            self.decide(leg, receipt);
+        }
         Some(())
     }
 
@@ -133,11 +209,12 @@ impl Chain {
         Some(())
     }
 
+    /// Credits the payee as the next late outcome. The last leg of an exchange comes with the first payer.
     fn credit_transfer(
         &mut self,
         source: ChainId,
         payment: &Payment,
-        position: Position,
+        first_payer: Option<AccountId>,
     ) -> Result<Position, Refused> {
         self.check_home(payment.credit)?;
         self.check_asset(payment.asset)?;
@@ -147,9 +224,12 @@ impl Chain {
         if payee.room < amount {
             return Err(OutcomeCode::AmountOverflow.into());
         }
-        let passed = self.check_payee(payment, "policies: arriving transfer refused")?;
+        let passed = match first_payer {
+            Some(payer) => self.check_payee_of_exchange(payer, payment)?,
+            None => self.check_payee(payment, "policies: arriving transfer refused")?,
+        };
         self.be_owed(source, payment.asset, amount).ok_or(OutcomeCode::AmountOverflow)?;
         self.follow_policies(passed);
-        Ok(self.credit(payment.credit, amount, position))
+        Ok(self.credit(payment.credit, amount, self.block.late_position()))
     }
 }

@@ -177,7 +177,7 @@ fn some_release(
     })
 }
 
-fn in_force(ledger: &Ledger) -> ComplianceView {
+pub(super) fn in_force(ledger: &Ledger) -> ComplianceView {
     match ledger.read_compliance(Viewer::Auditor, &ComplianceQuery::InForce) {
         ComplianceAnswer::InForce(view) => view,
         _ => ComplianceView::default(),

@@ -218,7 +218,7 @@ impl Workload {
             Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {
                 (payment.credit, None)
             }
-            _ => (payment.debit, self.directory.owner(payment.debit)),
+            _ => (terms.parties(payment).0, self.directory.owner(payment.debit)),
         };
         let message = || owner_message(&context.cluster.hash, &record, Some(&terms));
         Order {
@@ -230,7 +230,7 @@ impl Workload {
     }
 
     /// One text is frequent, so that different payers use it.
-    fn key(&mut self) -> CallerKey {
+    pub(super) fn key(&mut self) -> CallerKey {
         let number = if self.prng.below(6) == 0 { 0 } else { self.prng.bits() };
         let key = CallerKey::new(&format!("order {number}"), self.prng.below(KEY_MS_MAX));
         CallerKey { alias: self.prng.happens(WITH_ALIAS).then_some(!key.hash), ..key }
@@ -259,7 +259,7 @@ impl Workload {
         Amount::new(self.prng.between(low, high).into())
     }
 
-    fn mostly_recent<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+    pub(super) fn mostly_recent<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         let last = *self.prng.pick(&[1, 3, 3, 10, usize::MAX])?;
         self.prng.pick(&items[items.len().saturating_sub(last)..])
     }
@@ -280,6 +280,6 @@ fn transfer_to_return<'a>(context: &'a Context, instead: &Payment) -> Option<&'a
     transfers.nth(usize::from(age % 3))
 }
 
-fn parts(order: &Order) -> Option<(Payment, Terms)> {
+pub(super) fn parts(order: &Order) -> Option<(Payment, Terms)> {
     Some((order.payment()?, order.terms.as_deref()?.clone()))
 }

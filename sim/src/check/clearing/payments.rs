@@ -39,7 +39,7 @@ pub(super) struct Paid {
     pub(super) is_counted: bool,
 }
 
-/// A hold, a waiting refund or an unanswered transfer.
+/// A hold, a waiting refund, an unanswered transfer, or a leg of an exchange in transit.
 #[derive(Debug)]
 struct Open {
     payment: Payment,
@@ -125,7 +125,8 @@ impl Payments {
     pub(super) fn follow_slots(&mut self, ledger: &Ledger) {
         let chain = ledger.chain();
         let Some(before) = self.routes.insert(chain, ledger.routes().clone()) else { return };
-        for ((user, _), open) in self.open.iter_mut().filter(|(_, it)| it.chain == chain) {
+        let holds = self.open.iter_mut().filter(|(_, it)| it.chain == chain && it.until.is_some());
+        for ((user, _), open) in holds {
             if route_account(*user, &before) == chain {
                 open.chain = route_account(*user, ledger.routes());
             }

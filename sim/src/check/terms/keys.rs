@@ -85,8 +85,9 @@ impl Keys {
         let Some((terms, key)) = terms.and_then(|it| Some((it, it.key?))) else { return Ok(()) };
         let (id, code) = (payment.id, receipt.code);
         let record = PaymentRecord::from(&payment);
-        let routing = routing_account(payment.debit, payment.credit);
-        let scope = |hash| (institution, payment.debit, routing, hash);
+        let (payer, payee) = terms.parties(&payment);
+        let routing = routing_account(payer, payee);
+        let scope = |hash| (institution, payer, routing, hash);
         // The uses of the key, then of its alias, each with what this payment's content is there.
         let mut uses = Vec::new();
         for hash in key.hashes() {

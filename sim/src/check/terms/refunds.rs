@@ -32,7 +32,10 @@ impl Refunds {
         tally: &mut Tally,
     ) -> Result<(), String> {
         let Outcome { payment, receipt, .. } = *outcome;
-        if outcome.is_paid() && matches!(payment.kind, PaymentKind::Payment | PaymentKind::Transfer)
+        // No plain refund may name a leg of an exchange.
+        if outcome.is_paid()
+            && matches!(payment.kind, PaymentKind::Payment | PaymentKind::Transfer)
+            && receipt.exchange_step().is_none()
         {
             let paid = Paid { payment, link: receipt.link(), refunded: 0 };
             self.paid.entry(name_of(&payment)).or_insert(paid);

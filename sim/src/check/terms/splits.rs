@@ -1,11 +1,11 @@
 //! A split pays all of its legs in its own block, or none. A merchant receives exactly what the
-//! committed outcomes show.
+//! committed outcomes show, and its legs of exchanges that come back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::terms::Purpose;
 use tributary_ledger::Ledger;
-use tributary_types::{AccountId, Link, PaymentKind};
+use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind};
 
 use super::Outcome;
 use crate::tally::Tally;
@@ -13,6 +13,8 @@ use crate::tally::Tally;
 #[derive(Debug, Default)]
 pub struct Splits {
     received: BTreeMap<AccountId, u128>,
+    /// The legs in transit that merchants have paid.
+    in_transit: BTreeSet<(AccountId, PaymentId)>,
 }
 
 impl Splits {
@@ -22,7 +24,11 @@ impl Splits {
         tally: &mut Tally,
     ) -> Result<(), String> {
         let (mut ordered, mut paid) = (Vec::new(), Vec::new());
-        for outcome in outcomes.iter().filter(|it| it.payment.kind == PaymentKind::Payment) {
+        outcomes.iter().for_each(|outcome| self.count_leg_of_exchange(outcome));
+        let is_payment = |it: &&Outcome<'_>| {
+            it.payment.kind == PaymentKind::Payment && it.receipt.exchange_step().is_none()
+        };
+        for outcome in outcomes.iter().filter(is_payment) {
             let payment = &outcome.payment;
             match outcome.purpose() {
                 Some(Purpose::Split(legs)) if outcome.is_paid() => {
@@ -57,6 +63,24 @@ impl Splits {
             }
         }
         if ordered == paid { Ok(()) } else { Err(format!("legs {ordered:?}, paid are {paid:?}")) }
+    }
+
+    /// The checker `exchanges` compares these legs with their quotes.
+    fn count_leg_of_exchange(&mut self, outcome: &Outcome<'_>) {
+        let (leg, is_leg) = (outcome.payment, outcome.receipt.exchange_step().is_some());
+        let has_ended = outcome.is_late() && self.in_transit.remove(&(leg.debit, leg.id));
+        let receiver = match outcome.receipt.code {
+            OutcomeCode::Committed if is_leg => leg.credit,
+            OutcomeCode::InTransit if is_leg && !leg.debit.is_user() => {
+                self.in_transit.insert((leg.debit, leg.id));
+                return;
+            }
+            _ if has_ended => leg.debit,
+            _ => return,
+        };
+        if !receiver.is_user() {
+            *self.received.entry(receiver).or_default() += leg.amount.get();
+        }
     }
 
     pub fn state(&self, ledger: &Ledger) -> Result<(), String> {

@@ -107,6 +107,11 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
         26 => Told::Positions(Decode::decode(reader)?),
         27 => Told::Predicted(Note::Compliance(update(reader)?, Decode::decode(reader)?)),
         29 => Told::Orders,
+        30 => Told::Predicted(Note::ExchangeLeg(
+            Decode::decode(reader)?,
+            Decode::decode(reader)?,
+            Decode::decode(reader)?,
+        )),
         // The signers, 23, and the profiles, 28, travel with their accounts in the model.
         6 | 9 | 19 | 20 | 23 | 28 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
@@ -119,6 +124,8 @@ fn update(reader: &mut Reader<'_>) -> Result<Update, DecodeError> {
         2 => Vec::decode(reader).map(Update::Only),
         3 => Vec::decode(reader).map(Update::Regulators),
         4 => Quotas::decode(reader).map(|_| Update::Quotas),
+        5 => Decode::decode(reader).map(Update::DealerKey),
+        6 => Vec::decode(reader).map(Update::Dealers),
         tag => Err(DecodeError::Invalid { what: "update of compliance", value: tag.into() }),
     }
 }

@@ -26,6 +26,7 @@ impl Chain {
             releases: own.in_force.releases.values().map(|(release, _)| *release).collect(),
             regulators: own.in_force.regulators.clone(),
             quotas: Vec::new(),
+            dealers: own.in_force.dealers.clone().into_iter().collect(),
         };
         let found = read(ComplianceQuery::InForce);
         expect(here, "what is in force", &ComplianceAnswer::InForce(view), &found)?;

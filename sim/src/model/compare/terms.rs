@@ -26,7 +26,8 @@ impl Chain {
     pub(super) fn compare_terms(&self, ledger: &Ledger) -> Result<(), Difference> {
         let here = (self.id, self.block.height);
         self.compare_rules(ledger)?;
-        for key in self.terms.keys.values() {
+        // No read shows a used quote. Their number is compared, and their rows in pages and messages.
+        for key in self.terms.keys.values().filter(|it| !it.scope.is_quote) {
             let scope = key.scope;
             let (debit, credit) = (scope.payer, scope.user.unwrap_or(scope.payer));
             let name = KeyScope { institution: scope.institution, debit, credit, hash: scope.hash };

@@ -31,6 +31,19 @@ pub(in crate::model) struct Passed {
     fees: Vec<(Payment, PaymentId)>,
 }
 
+/// What the payer's rules say of a payment.
+pub(super) struct Ruling {
+    pub(super) applying: Vec<Bound>,
+    pub(super) fees: Vec<Payment>,
+    reads_totals: bool,
+}
+
+impl Ruling {
+    pub(super) fn refusal(&self) -> Option<&Bound> {
+        self.applying.iter().find(|it| it.rule.then == Consequence::Refuse)
+    }
+}
+
 impl Chain {
     /// For a payment of a batch. `legs` has it, or all legs of its split.
     pub(in crate::model) fn check_policies(
@@ -40,6 +53,24 @@ impl Chain {
     ) -> Result<Passed, Refused> {
         let is_proved = matches!(signed.terms.map(|it| &it.purpose), Some(Purpose::Refund(_)));
         let legs: &[_] = &legs.iter().map(|it| as_tested(it, is_proved)).collect::<Vec<_>>();
+        let (payment, ruling) = (&legs[0], self.rule_on_payer(legs));
+        if let Some(rule) = ruling.refusal() {
+            self.block.seen.extend([line_of_refusal(rule), line_of_purpose(signed)]);
+            self.block.seen.extend(rule.is_of_canary.then_some("policies: refused by a canary"));
+            return Err(refused_by(rule, PolicyRefused));
+        }
+        let passed = match self.check_payee(payment, "policies: payee refused") {
+            Err(refused) if signed.batch.institution != payment.credit.institution() => {
+                self.block.seen.push("policies: payee's rule kept from the sender");
+                return Err(refused.code.into());
+            }
+            checked => checked?,
+        };
+        self.check_approvals(signed, &ruling.applying)?;
+        self.charge(signed, legs, ruling, passed)
+    }
+
+    pub(super) fn rule_on_payer(&mut self, legs: &[Payment]) -> Ruling {
         let (payment, in_force) = (&legs[0], &self.compliance.in_force);
         let rules = match payment.debit.class() {
             AccountClass::User => in_force.rules_of(payment.debit, payment.asset, Tested::Payer),
@@ -48,29 +79,26 @@ impl Chain {
         };
         let after = self.after_paying(payment.debit, sum_of(legs));
         let mut applying: Vec<_> =
-            rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).collect();
+            rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned().collect();
         let fees = self.fees_of(legs, &applying, &after);
         let after = After { balance: after.balance.saturating_sub(sum_of(&fees)), ..after };
-        applying.extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)));
-        if let Some(rule) = applying.iter().find(|it| it.rule.then == Consequence::Refuse) {
-            self.block.seen.extend([line_of_refusal(rule), line_of_purpose(signed)]);
-            self.block.seen.extend(rule.is_of_canary.then_some("policies: refused by a canary"));
-            return Err(refused_by(rule, PolicyRefused));
-        }
-        let mut passed = match self.check_payee(payment, "policies: payee refused") {
-            Err(refused) if signed.batch.institution != payment.credit.institution() => {
-                self.block.seen.push("policies: payee's rule kept from the sender");
-                return Err(refused.code.into());
-            }
-            checked => checked?,
-        };
-        self.check_approvals(signed, &applying)?;
-        self.check_fees(signed, legs, &fees)?;
-        passed.paid = Some((payment.debit, sum_of(legs)));
-        passed.fees = fees.into_iter().map(|fee| (fee, payment.id)).collect();
-        if rules.iter().any(|it| reads_totals(&it.rule.when)) {
-            passed.counted.push(payment.debit);
-        }
+        applying.extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned());
+        Ruling { applying, fees, reads_totals: rules.iter().any(|it| reads_totals(&it.rule.when)) }
+    }
+
+    /// Checks the fees, and adds what follows for the payer to what has `passed` for the payee.
+    pub(super) fn charge(
+        &mut self,
+        signed: SignedPayment<'_>,
+        legs: &[Payment],
+        ruling: Ruling,
+        mut passed: Passed,
+    ) -> Result<Passed, Refused> {
+        let Payment { id, debit, .. } = legs[0];
+        self.check_fees(signed, legs, &ruling.fees)?;
+        passed.paid = Some((debit, sum_of(legs)));
+        passed.fees = ruling.fees.into_iter().map(|fee| (fee, id)).collect();
+        passed.counted.extend(ruling.reads_totals.then_some(debit));
         Ok(passed)
     }
 
@@ -143,7 +171,7 @@ impl Chain {
 
     /// Of the cluster's rules and of the institution's, the first with a fee counts. If the legs of a split have
     /// different ones, the dearest of those that can be paid does.
-    fn fees_of(&mut self, legs: &[Payment], applying: &[&Bound], after: &After) -> Vec<Payment> {
+    fn fees_of(&mut self, legs: &[Payment], applying: &[Bound], after: &After) -> Vec<Payment> {
         let (first, mut fees) = (legs[0], Vec::new());
         for is_of_cluster in [true, false] {
             let own = applying.iter().filter(|it| it.is_of_cluster == is_of_cluster);
@@ -196,10 +224,10 @@ impl Chain {
         self.check_headroom(&all, "clearing: no headroom, with fees")
     }
 
-    fn check_approvals(
+    pub(super) fn check_approvals(
         &mut self,
         signed: SignedPayment<'_>,
-        applying: &[&Bound],
+        applying: &[Bound],
     ) -> Result<(), Refused> {
         let mut approvers = None;
         for rule in applying {
@@ -244,7 +272,7 @@ fn as_tested(payment: &Payment, is_proved: bool) -> Payment {
     }
 }
 
-fn refused_by(Bound { id, .. }: &Bound, code: OutcomeCode) -> Refused {
+pub(super) fn refused_by(Bound { id, .. }: &Bound, code: OutcomeCode) -> Refused {
     let place = (u128::from(id.version) << 8) + u128::from(id.rule);
     Refused { code, detail: (1 << 104) + (u128::from(id.policy) << 40) + place }
 }

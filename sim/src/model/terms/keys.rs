@@ -1,11 +1,13 @@
-//! Callers' keys: the first outcome answers every later payment with the key.
+//! Callers' keys: the first outcome answers every later payment with the key. Used quotes are kept among them.
 
 use tributary_chain::terms::CallerKey;
+use tributary_types::payment::Payment;
 use tributary_types::{
     AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, Position,
     Receipt, Slot, SlotRange, TimeMs,
 };
 
+use super::quotes::between_ends;
 use super::{Request, TermsState, check_period};
 use crate::model::chain::{Chain, Refused, SignedPayment, replay};
 use crate::model::choices::KeyRow;
@@ -22,12 +24,15 @@ pub struct Scope {
     /// The payee, if a merchant or issuer pays a user.
     pub user: Option<AccountId>,
     pub hash: u128,
+    /// Whether the hash is that of a used quote. The institution is then its payer's.
+    pub is_quote: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Key {
     pub scope: Scope,
-    request: Request,
+    /// `None` for a quote.
+    request: Option<Request>,
     pub id: PaymentId,
     pub code: OutcomeCode,
     /// None once the key has moved.
@@ -38,13 +43,13 @@ pub struct Key {
 
 impl Scope {
     fn of(signed: SignedPayment<'_>, hash: u128) -> Self {
-        let (payer, payee) = (signed.payment.debit, signed.payment.credit);
+        let Payment { debit: payer, credit: payee, .. } = between_ends(signed);
         let pays_user = matches!(
             (payer.class(), payee.class()),
             (AccountClass::Hf | AccountClass::Issuer, AccountClass::User)
         );
         let institution = signed.batch.institution;
-        Self { institution, payer, user: pays_user.then_some(payee), hash }
+        Self { institution, payer, user: pays_user.then_some(payee), hash, is_quote: false }
     }
 
     /// The key moves with the slot that this names.
@@ -54,6 +59,9 @@ impl Scope {
 
     /// The name of the key in messages and pages, from version 7 on.
     pub(super) fn tag(&self) -> u128 {
+        if self.is_quote {
+            return (u128::from(self.slot_field()) << 112) + (self.hash >> 16);
+        }
         let account = self.user.unwrap_or(self.payer);
         let all = ((self.institution, self.hash), (self.payer, account));
         let hash = Domain::KeyTag.hash_value(&all).short() >> 16;
@@ -89,7 +97,7 @@ impl Key {
 impl TermsState {
     /// A slot can return without a key that has expired by a faster chain's clock. If a page here still
     /// has that key, it answers until its time is over here too.
-    fn key_of(&self, scope: Scope, time: TimeMs) -> Option<&Key> {
+    pub(super) fn key_of(&self, scope: Scope, time: TimeMs) -> Option<&Key> {
         let stayed =
             self.key_pages.iter().flatten().filter(|it| it.scope == scope && time < it.until);
         self.keys.get(&scope.tag()).or_else(|| stayed.max_by_key(|it| it.until))
@@ -132,7 +140,12 @@ impl Chain {
                 _ => "sealed: a key answers",
             });
         }
-        Some(if first.request == (Request { key: Some(first.scope.hash), ..request.clone() }) {
+        let is_same =
+            first.request == Some(Request { key: Some(first.scope.hash), ..request.clone() });
+        if !is_same && request.quotes.is_some() {
+            self.block.seen.push("exchange: refused, key of other quotes");
+        }
+        Some(if is_same {
             replay(first.code, first.position)
         } else {
             Refused::from(OutcomeCode::KeyReused).receipt()
@@ -149,7 +162,7 @@ impl Chain {
         let shortest_ms = self.rules.id_window_ahead_ms + self.rules.id_window_back_ms + 1;
         Key {
             scope: Scope::of(signed, key.hash),
-            request,
+            request: Some(request),
             id: signed.payment.id,
             code: OutcomeCode::Committed,
             position: self.block.position(),
@@ -158,10 +171,28 @@ impl Chain {
         }
     }
 
-    /// With sealed pages, keys and references each have the whole room.
+    /// The entry that marks the quote with this hash as used.
+    pub(super) fn key_of_quote(&self, signed: SignedPayment<'_>, hash: u128, until: TimeMs) -> Key {
+        let scope = Scope::of(signed, hash);
+        Key {
+            scope: Scope { institution: scope.payer.institution(), is_quote: true, ..scope },
+            request: None,
+            id: signed.payment.id,
+            code: OutcomeCode::Committed,
+            position: self.block.position(),
+            until,
+            is_sealed: false,
+        }
+    }
+
     pub(super) fn check_new_key(&mut self, new: &Key, keep_ms: u64) -> Result<(), Refused> {
+        check_period(keep_ms, self.current.limits.key_ms_max)?;
+        self.check_room_for_key(new)
+    }
+
+    /// With sealed pages, keys and references each have the whole room.
+    pub(super) fn check_room_for_key(&mut self, new: &Key) -> Result<(), Refused> {
         let (limits, are_apart) = (&self.current.limits, self.version().has_sealed_pages);
-        check_period(keep_ms, limits.key_ms_max)?;
         let is_own = |it: &&Key| it.scope.institution == new.scope.institution;
         let shares_room = |it: &&Key| !are_apart || it.is_reference() == new.is_reference();
         let is_full = |count: usize| count as u64 >= limits.keys_max;

@@ -1,10 +1,11 @@
 //! Refunds that name their payment and bring its proof.
 
-use tributary_chain::terms::{ProvedPayment, RefundTerms};
+use tributary_chain::merkle::MerklePath;
+use tributary_chain::terms::{ExchangeRefund, ProvedExchange, ProvedPayment, RefundTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Domain, Encode as _, Link, OutcomeCode, PaymentId, PaymentKind, Receipt, SlotRange,
-    TimeMs,
+    AccountId, Amount, Domain, Encode as _, ExchangeStep, Link, OutcomeCode, PaymentId,
+    PaymentKind, PaymentRecord, Receipt, SlotRange, TimeMs,
 };
 
 use super::{TermsState, linked};
@@ -31,6 +32,39 @@ pub(super) fn name_of_sum(paid: &Payment) -> (AccountId, PaymentId) {
     let serial = Domain::Terms.hash_value(&(paid.debit, paid.credit)).short() % (1 << 80);
     let account = AccountId::from_u128((paid.credit.get() >> 80 << 80) + serial);
     (account.expect("only users return transfers"), paid.id)
+}
+
+/// The last leg, as if the customer of the first leg had paid it. `None` unless they are the committed ends of one
+/// exchange, on the chain of that customer.
+pub(super) fn received_by_exchange(ends: &ProvedExchange) -> Option<Payment> {
+    let (first, last) = (ends.first.parse().ok()?, ends.last.record.parse().ok()?);
+    for receipt in [ends.first_receipt, ends.last.receipt] {
+        let is_leg = receipt.link() == Some(Link::ExchangeOf(first.id));
+        (is_leg && receipt.code == OutcomeCode::Committed).then_some(())?;
+    }
+    let has_arrived = ends.last.receipt.exchange_step() == Some(ExchangeStep::Arrived);
+    if !first.debit.is_user()
+        || first.id == last.id
+        || last.kind == PaymentKind::Transfer
+        || has_arrived
+    {
+        return None;
+    }
+    let kind = if last.credit.is_user() { PaymentKind::Transfer } else { PaymentKind::Payment };
+    Some(Payment { kind, debit: first.debit, ..last })
+}
+
+/// Whether the tree of `proof` has this outcome.
+fn is_in_tree(
+    record: &PaymentRecord,
+    receipt: &Receipt,
+    path: &MerklePath,
+    proof: &ProvedPayment,
+) -> bool {
+    // The tag of a payment, its record and its receipt, padded with zeros.
+    let mut leaf = [vec![1], record.to_bytes(), receipt.to_bytes()].concat();
+    leaf.resize(leaf.len().next_multiple_of(64), 0);
+    path.proves(&Domain::Outcome.hash(&leaf), &proof.tree)
 }
 
 /// When the refund period of a payment begins.
@@ -60,10 +94,53 @@ impl Chain {
         signed: SignedPayment<'_>,
         terms: &RefundTerms,
     ) -> Result<Receipt, Refused> {
-        let refund = signed.payment;
-        let payment = self.payment_to_refund(&refund, &terms.original)?;
+        let proof = &terms.original;
+        if !self.is_proved(proof) {
+            return Err(OutcomeCode::ProofInvalid.into());
+        }
+        let is_leg = matches!(proof.receipt.link(), Some(Link::ExchangeOf(_)));
+        self.block.seen.extend(is_leg.then_some("exchange: refused, plain refund of a leg"));
+        let is_seized = matches!(proof.receipt.link(), Some(Link::SeizedBy(_)));
+        let is_paid = proof.receipt.code == OutcomeCode::Committed && !is_seized && !is_leg;
+        let payment = proof.record.parse().ok().filter(|_| is_paid);
+        let sum = self.sum_after(&signed.payment, payment, proof, terms.refunded_before)?;
+        let receipt = self.pay(signed)?;
+        self.keep_sum(sum);
+        Ok(linked(receipt, Link::RefundOf(sum.id)))
+    }
+
+    /// `whole` leads from the payer of the refund to its payee, with the amount that is sent.
+    pub(super) fn sum_after_exchange(
+        &mut self,
+        whole: &Payment,
+        terms: &ExchangeRefund,
+    ) -> Result<Refunded, Refused> {
+        let ProvedExchange { first, first_receipt, first_path, last } = &terms.original;
+        if !self.is_proved(last) || !is_in_tree(first, first_receipt, first_path, last) {
+            return Err(OutcomeCode::ProofInvalid.into());
+        }
+        self.sum_after(whole, received_by_exchange(&terms.original), last, terms.refunded_before)
+    }
+
+    pub(super) fn keep_sum(&mut self, sum: Refunded) {
+        self.terms.refunded.insert((sum.payer, sum.id), (sum, false));
+    }
+
+    /// The sum of a payment with this refund. `payment` is `None` if `proof` shows nothing that can be refunded.
+    fn sum_after(
+        &mut self,
+        refund: &Payment,
+        payment: Option<Payment>,
+        proof: &ProvedPayment,
+        refunded_before: Option<Amount>,
+    ) -> Result<Refunded, Refused> {
+        let payment =
+            payment.filter(|it| is_opposite(it, refund)).ok_or(OutcomeCode::NotRefundable)?;
         let ((payer, id), merchant) = (name_of_sum(&payment), payment.credit);
-        let paid = time_paid(&payment, &terms.original);
+        let paid = time_paid(&payment, proof);
+        if paid <= self.refund_cutoff_of(|slots| slots.has_user(payer)) {
+            return Err(OutcomeCode::RefundPeriodOver.into());
+        }
         let known = self.terms.refunded.get(&(payer, id)).copied();
         if let Some((_, true)) = known {
             let records = self.terms.sum_pages.iter().flatten();
@@ -75,7 +152,7 @@ impl Chain {
             );
         }
         let sum = known.map_or(0, |(known, _)| known.sum);
-        if terms.refunded_before.is_some_and(|stated| stated.get() != sum) {
+        if refunded_before.is_some_and(|stated| stated.get() != sum) {
             return Err(Refused { code: OutcomeCode::RefundedTotalDiffers, detail: sum });
         }
         if sum + refund.amount.get() > payment.amount.get() {
@@ -90,10 +167,7 @@ impl Chain {
         if limit.is_some_and(|limit| own as u64 >= limit) {
             return Err(OutcomeCode::LimitReached.into());
         }
-        let receipt = self.pay(signed)?;
-        let refunded = Refunded { id, payer, merchant, sum: sum + refund.amount.get(), paid };
-        self.terms.refunded.insert((payer, id), (refunded, false));
-        Ok(linked(receipt, Link::RefundOf(id)))
+        Ok(Refunded { id, payer, merchant, sum: sum + refund.amount.get(), paid })
     }
 
     /// Removes the sums of these slots, and returns them.
@@ -127,32 +201,8 @@ impl Chain {
         }
     }
 
-    fn payment_to_refund(
-        &self,
-        refund: &Payment,
-        proof: &ProvedPayment,
-    ) -> Result<Payment, OutcomeCode> {
-        if !self.is_proved(proof) {
-            return Err(OutcomeCode::ProofInvalid);
-        }
-        let payment = proof.record.parse().map_err(|_| OutcomeCode::NotRefundable)?;
-        let is_return = refund.kind == PaymentKind::Transfer;
-        if proof.receipt.code != OutcomeCode::Committed
-            || matches!(proof.receipt.link(), Some(Link::SeizedBy(_)))
-            || payment.kind != if is_return { PaymentKind::Transfer } else { PaymentKind::Payment }
-            || payment.debit != refund.credit
-            || payment.credit != refund.debit
-            || payment.asset != refund.asset
-        {
-            return Err(OutcomeCode::NotRefundable);
-        }
-        let cutoff = self.refund_cutoff_of(|slots| slots.has_user(name_of_sum(&payment).0));
-        let is_recent = time_paid(&payment, proof) > cutoff;
-        if is_recent { Ok(payment) } else { Err(OutcomeCode::RefundPeriodOver) }
-    }
-
     /// Whether a quorum signed a header that leads back to a first outcome. Once slots move, and
-    /// for a return, that can be of any chain.
+    /// for a return or a leg of an exchange, that can be of any chain.
     fn is_proved(&self, proof: &ProvedPayment) -> bool {
         let cluster = &self.rules.cluster;
         let mut signed = &proof.header;
@@ -162,19 +212,26 @@ impl Chain {
             }
             signed = child;
         }
-        // The tag of a payment, its record and its receipt, padded with zeros.
-        let mut leaf = [vec![1], proof.record.to_bytes(), proof.receipt.to_bytes()].concat();
-        leaf.resize(leaf.len().next_multiple_of(64), 0);
         let is_returned = self.version().has_returns
             && proof.record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer);
+        let is_leg = self.version().has_exchanges
+            && matches!(proof.receipt.link(), Some(Link::ExchangeOf(_)));
         let sets = match self.channels.get(&proof.header.chain) {
             _ if proof.header.chain == self.id => &self.validators.sets,
-            Some(channel) if self.shape.has_moves || is_returned => &channel.sets,
+            Some(channel) if self.shape.has_moves || is_returned || is_leg => &channel.sets,
             _ => return false,
         };
         !proof.receipt.replay
-            && proof.path.proves(&Domain::Outcome.hash(&leaf), &proof.tree)
+            && is_in_tree(&proof.record, &proof.receipt, &proof.path, proof)
             && Domain::Outcome.hash_value(&proof.tree) == proof.header.receipts_root
             && sets.iter().any(|set| is_certified(cluster, signed, &proof.certificate, set))
     }
+}
+
+fn is_opposite(payment: &Payment, refund: &Payment) -> bool {
+    let is_return = refund.kind == PaymentKind::Transfer;
+    payment.kind == if is_return { PaymentKind::Transfer } else { PaymentKind::Payment }
+        && payment.debit == refund.credit
+        && payment.credit == refund.debit
+        && payment.asset == refund.asset
 }

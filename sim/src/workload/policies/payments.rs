@@ -56,7 +56,12 @@ impl Workload {
         Some(self.order_with(context, &payment, terms))
     }
 
-    fn approve(&mut self, payment: &Payment, terms: &mut Terms, context: &Context) -> Option<()> {
+    pub(in crate::workload) fn approve(
+        &mut self,
+        payment: &Payment,
+        terms: &mut Terms,
+        context: &Context,
+    ) -> Option<()> {
         let Parameters { id_window_back_ms, id_window_ahead_ms, .. } = context.scenario.parameters;
         let keep_ms = id_window_back_ms + id_window_ahead_ms + VALID_MS;
         terms.key = Some(CallerKey::new(&format!("approved {}", payment.id), keep_ms));

@@ -104,6 +104,8 @@ pub(super) fn spoil(change: &mut ComplianceChange, prng: &mut Prng) {
             2 => release.scope.asset = Some(unknown),
             _ => release.scope.institution = Some(InstitutionId::MAX),
         },
-        ComplianceChange::Appoint(_) | ComplianceChange::SetQuota(_) => {}
+        ComplianceChange::Appoint(_)
+        | ComplianceChange::SetQuota(_)
+        | ComplianceChange::SetDealerKey(_) => {}
     }
 }

@@ -132,6 +132,7 @@ impl Workload {
             Purpose::Hold { duration_ms } => *duration_ms ^= 1,
             Purpose::Capture(hold) => *purpose = Purpose::Void(*hold),
             Purpose::SplitCapture(it) => *purpose = Purpose::Capture(it.hold),
+            Purpose::Exchange(_) => *purpose = Purpose::Plain,
             Purpose::Void(hold) => *purpose = Purpose::Capture(*hold),
             Purpose::Split(legs) => {
                 let (merchant, _) = self.directory.some_merchant(&mut self.prng)?;

@@ -1,0 +1,73 @@
+//! Applies the policies to an exchange. Payer and payee are each tested against the other, and against their dealer.
+
+use tributary_chain::policy::rule::Consequence;
+use tributary_types::OutcomeCode::{DealerUnavailable, PolicyRefused};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, PaymentKind};
+
+use super::checks::{Passed, refused_by};
+use super::rules::sum_of;
+use crate::model::chain::{Chain, Refused, SignedPayment};
+
+impl Chain {
+    /// `whole` leads from the payer to the payee, with the money of the first leg. Only a customer who pays is told
+    /// the rule.
+    pub(in crate::model) fn check_exchange_policies(
+        &mut self,
+        signed: SignedPayment<'_>,
+        whole: &Payment,
+        legs: &[Payment],
+    ) -> Result<Passed, Refused> {
+        let told = |it: Refused| if whole.debit.is_user() { it } else { it.code.into() };
+        let rulings = [*whole, by_accounts(&legs[0])].map(|it| self.rule_on_payer(&[it]));
+        if let Some(rule) = rulings.iter().find_map(|it| it.refusal()) {
+            self.block.seen.push("exchange: refused, the payer's rule");
+            return Err(told(refused_by(rule, PolicyRefused)));
+        }
+        for leg in &legs[1..] {
+            let applying = self.rule_on_payer(&[by_accounts(leg)]).applying;
+            if applying
+                .iter()
+                .any(|it| matches!(it.rule.then, Consequence::Refuse | Consequence::Approval(_)))
+            {
+                self.tally(Err((DealerUnavailable, "exchange: refused, a dealer's rule")))?;
+            }
+        }
+        let passed = self.check_payee_of_exchange(whole.debit, &legs[legs.len() - 1])?;
+        rulings
+            .iter()
+            .try_for_each(|it| self.check_approvals(signed, &it.applying))
+            .map_err(told)?;
+        let [of_whole, of_leg] = rulings;
+        let dearer = if sum_of(&of_leg.fees) > sum_of(&of_whole.fees) { of_leg } else { of_whole };
+        self.block.seen.extend(dearer.fees.first().map(|_| "exchange: has a fee"));
+        self.charge(signed, &legs[..1], dearer, passed)
+    }
+
+    pub(in crate::model) fn check_payee_of_exchange(
+        &mut self,
+        payer: AccountId,
+        last: &Payment,
+    ) -> Result<Passed, Refused> {
+        let kind = if payer.is_user() { PaymentKind::Transfer } else { last.kind };
+        let mut passed = Passed::default();
+        for tested in [*last, Payment { kind, debit: payer, ..*last }] {
+            passed = self
+                .check_payee(&tested, "exchange: refused, the payee's rule")
+                .map_err(|it| it.code)?;
+        }
+        Ok(passed)
+    }
+}
+
+/// The leg with the kind that a plain payment between its accounts has.
+const fn by_accounts(leg: &Payment) -> Payment {
+    let kind = if leg.debit.is_user() {
+        PaymentKind::Payment
+    } else if leg.credit.is_user() {
+        PaymentKind::Payout
+    } else {
+        PaymentKind::Transfer
+    };
+    Payment { kind, ..*leg }
+}
