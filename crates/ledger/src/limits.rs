@@ -151,3 +151,6 @@ pub const DEALER_ACCOUNTS_MAX: usize = 6_144;
 /// A proxy takes part in an exchange only while it could receive this much more. The end of an exchange in transit
 /// cannot be refused, and other payments would need 2^32 of the largest amounts to take this room meanwhile.
 pub const PROXY_RESERVE: u128 = 1 << 112;
+/// No exchange for another chain is accepted with more payments in transit to all chains together. A short reply ends
+/// several legs, and their outcomes must fit one message between nodes beside those of all waiting refunds.
+pub const IN_TRANSIT_WITH_EXCHANGES_MAX: usize = 16_384;

@@ -10,10 +10,12 @@ use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
+use tributary_chain::quote::{Quote, QuoteSide, SignedQuote};
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::signers::{JointSignature, KeySignature};
 use tributary_chain::terms::{
-    CallerKey, Leg, PaymentTerms, ProvedPayment, Purpose, RefundTerms, Terms,
+    CallerKey, ExchangeRefund, ExchangeTerms, Leg, PaymentTerms, ProvedExchange, ProvedPayment,
+    Purpose, QUOTES_MAX, RefundTerms, Terms,
 };
 use tributary_chain::{
     AccountStatus, Action, Batch, Body, Certificate, ClockReport, Counters, Delivery, Header,
@@ -122,6 +124,36 @@ prop_compose! {
     }
 }
 
+fn exchange() -> BoxedStrategy<ExchangeTerms> {
+    let side = || {
+        (account(), any::<u32>(), amount()).prop_map(|(account, asset, amount)| QuoteSide {
+            account,
+            asset: tributary_types::AssetId::new(asset),
+            amount,
+        })
+    };
+    let quote = (any::<(u64, u64)>(), account(), account(), side(), side(), signature()).prop_map(
+        |((nonce, expires), payer, payee, takes, gives, signature)| {
+            let quote = Quote { nonce, payer, payee, takes, gives, expires: TimeMs::new(expires) };
+            SignedQuote { quote, signature }
+        },
+    );
+    let refund = (prop::option::of(amount()), proved_payment(), proved_payment()).prop_map(
+        |(refunded_before, first, last)| {
+            let original = ProvedExchange {
+                first: first.record,
+                first_receipt: first.receipt,
+                first_path: first.path,
+                last,
+            };
+            ExchangeRefund { refunded_before, original }
+        },
+    );
+    (prop::collection::vec(quote, 0..=QUOTES_MAX), prop::option::of(refund))
+        .prop_map(|(quotes, refund)| ExchangeTerms { quotes, refund })
+        .boxed()
+}
+
 fn terms() -> BoxedStrategy<Terms> {
     let key = any::<(u128, u64, Option<u128>)>();
     let key = key.prop_map(|(hash, keep_ms, alias)| CallerKey { hash, keep_ms, alias });
@@ -133,6 +165,7 @@ fn terms() -> BoxedStrategy<Terms> {
     let purpose = prop_oneof![
         Just(Purpose::Plain),
         refund.prop_map(Purpose::Refund),
+        exchange().prop_map(|it| Purpose::Exchange(Box::new(it))),
         any::<u64>().prop_map(|duration_ms| Purpose::Hold { duration_ms }),
         payment_id().prop_map(Purpose::Capture),
         payment_id().prop_map(Purpose::Void),

@@ -13,11 +13,12 @@ use tributary_chain::consensus::{RoundProposal, RoundVote, Signable, Signed, Vot
 use tributary_chain::engine::{EngineKind, ProposerTerm};
 use tributary_chain::evidence::{DoubleSignature, Pair, SignedPair};
 use tributary_chain::operation::RegistryChange;
+use tributary_chain::quote::{Quote, QuoteSide};
 use tributary_chain::regulator::Measure;
 use tributary_chain::signers::{JointSignature, KeySignature, joint_message};
 use tributary_chain::succession::{Succession, ValidatorOrder, ValidatorStep};
-use tributary_chain::terms::Terms;
 use tributary_chain::terms::approval_message;
+use tributary_chain::terms::{ExchangeTerms, Purpose, Terms};
 use tributary_chain::{
     Action, Body, Certificate, ClockReport, Delivery, Header, Inbox, MerklePath, Message,
 };
@@ -167,6 +168,7 @@ fn action_name(action: &Action) -> &'static str {
             ComplianceChange::Release(_) => "action release policy",
             ComplianceChange::Appoint(_) => "action appoint regulator",
             ComplianceChange::SetQuota(_) => "action set quota",
+            ComplianceChange::SetDealerKey(_) => "action set dealer key",
         },
         Action::Enforce(signed) => match signed.order.measure {
             Measure::Block => "order to block",
@@ -206,6 +208,18 @@ fn approved_terms() -> Terms {
     let hash = approval_message(&cluster(), batch.institution, &batch.payments[0], &terms, expires);
     let signatures = vec![KeySignature::new(&signing_key(1), &hash)];
     Terms { approval: Some(Box::new(JointSignature { expires, signatures })), ..terms }
+}
+
+fn exchange_terms() -> Terms {
+    let side = |asset, minor| QuoteSide {
+        account: sample::merchant(),
+        asset: tributary_types::AssetId::new(asset),
+        amount: tributary_types::Amount::new(minor),
+    };
+    let (payer, payee, expires) = (sample::user(), sample::merchant(), TimeMs::new(1_000));
+    let quote = Quote { nonce: 7, payer, payee, takes: side(1, 100), gives: side(2, 120), expires };
+    let quotes = vec![quote.signed(&cluster(), &signing_key(1))];
+    Terms::new(None, Purpose::Exchange(Box::new(ExchangeTerms { quotes, refund: None })))
 }
 
 fn values() -> BTreeMap<&'static str, Vec<u8>> {
@@ -252,6 +266,7 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("statement hash", sample::statement().hash().to_bytes()),
     ]);
     values.extend(values_of_bft());
+    values.insert("terms of an exchange", exchange_terms().to_bytes());
     values.insert("terms with a maximum fee and an approval", approved_terms().to_bytes());
     let actions = [sample::actions(), sample::compliance_actions()].concat();
     let changes = sample::registry_changes();

@@ -16,6 +16,7 @@ use tributary_chain::policy::profile::ProfileChange;
 use tributary_chain::policy::release::{Canary, Release, Scope};
 use tributary_chain::policy::rule::{Conditions, Consequence, FeeRate, Rule, Tested};
 use tributary_chain::policy::{PolicyId, PolicyVersion};
+use tributary_chain::quote::DealerKey;
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::regulator::{Measure, Order, OrderName, Regulator, SignedOrder};
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
@@ -183,6 +184,10 @@ pub fn compliance_actions() -> Vec<Action> {
             institutions: vec![bank],
         }),
         ComplianceChange::SetQuota(QuotaChange { institution: Some(bank), quota }),
+        ComplianceChange::SetDealerKey(DealerKey {
+            accounts: vec![merchant()],
+            key: Some(signing_key(1).public()),
+        }),
     ];
     let (add_tags, remove_tags) = (vec![name("minor")], vec![name("staff")]);
     let profile = ProfileChange {

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
-use tributary_chain::quote::{QuoteSide, SignedQuote};
+use tributary_chain::quote::{QUOTE_MS_MAX, Quote, QuoteSide, SignedQuote};
 
 use super::book::{Book, DealerId, DealerPrices, Path};
 use super::offer::Offer;
-use super::protocol::{DealerQuestion, PRICES_MAX, PriceList, QuoteRequest, Wanted};
+use super::protocol::{DealerQuestion, PRICES_MAX, Price, PriceList, QuoteRequest, Wanted};
 use crate::messages::shown;
 use crate::{AccountId, AskError, AssetCode, Client, PublicKey, wall_clock};
 
@@ -21,7 +21,8 @@ use crate::{AccountId, AskError, AssetCode, Client, PublicKey, wall_clock};
 const BOOK_AGE_MAX: Duration = Duration::from_secs(2);
 /// How long one dealer may take to reply.
 const DEALER_WAIT: Duration = Duration::from_secs(2);
-const DEALERS_ASKED_AT_ONCE: usize = 64;
+/// A quote may be worse than the published price by this part of it: half a percent.
+const SLIP_DIVISOR: u128 = 200;
 /// So many paths are tried for one request. Each failure leaves one dealer out.
 const PATHS_TRIED_MAX: usize = 4;
 
@@ -29,7 +30,9 @@ const PATHS_TRIED_MAX: usize = 4;
 #[derive(Debug, Clone)]
 pub struct Market {
     client: Client,
-    latest: Arc<Mutex<Option<(Instant, Known)>>>,
+    latest: watch::Sender<Option<(Instant, Known)>>,
+    /// Held while the dealers are asked.
+    asking: Arc<Mutex<()>>,
 }
 
 #[derive(Debug, Clone)]
@@ -64,10 +67,11 @@ impl Market {
     /// It asks nothing yet.
     #[must_use]
     pub fn new(client: &Client) -> Self {
-        Self { client: client.clone(), latest: Arc::default() }
+        Self { client: client.clone(), latest: watch::Sender::new(None), asking: Arc::default() }
     }
 
-    /// The prices of all registered dealers. They were told at most two seconds ago.
+    /// The prices of all registered dealers. They are asked again after two seconds. One caller waits for
+    /// that, and the others get the last book meanwhile.
     ///
     /// # Errors
     /// [`AskError`] if the HF chain does not answer, and no earlier book tells the dealers.
@@ -99,25 +103,31 @@ impl Market {
     }
 
     async fn known(&self) -> Result<Known, AskError> {
-        let mut latest = self.latest.lock().await;
-        if let Some((_, known)) = latest.as_ref().filter(|it| it.0.elapsed() < BOOK_AGE_MAX) {
-            return Ok(known.clone());
-        }
-        // An exchange needs no HF chain, and its own chain checks the keys.
-        let keys = match latest.as_ref() {
-            None => dealer_keys(&self.client).await?,
-            Some((_, known)) => {
-                let read = dealer_keys(&self.client.with_deadline(DEALER_WAIT)).await;
-                read.unwrap_or_else(|_| Arc::clone(&known.keys))
+        let earlier = self.latest.borrow().clone();
+        let _asking = match (&earlier, self.asking.try_lock()) {
+            (Some((told, known)), _) if told.elapsed() < BOOK_AGE_MAX => return Ok(known.clone()),
+            (_, Ok(asking)) => asking,
+            (Some((told, known)), Err(_)) if told.elapsed() < BOOK_AGE_MAX + 2 * DEALER_WAIT => {
+                return Ok(known.clone());
             }
+            (_, Err(_)) => self.asking.lock().await,
+        };
+        let latest = self.latest.borrow().clone();
+        let keys = match latest {
+            Some((told, known)) if told.elapsed() < BOOK_AGE_MAX => return Ok(known),
+            // An exchange needs no HF chain, and its own chain checks the keys.
+            Some((_, known)) => {
+                dealer_keys(&self.client.with_deadline(DEALER_WAIT)).await.unwrap_or(known.keys)
+            }
+            None => dealer_keys(&self.client).await?,
         };
         let dealers =
             keys.iter().map(|(it, key)| DealerId { institution: it.institution(), key: *key });
-        let answers = stream::iter(dealers.collect::<BTreeSet<_>>()).map(|dealer| async move {
+        let answers = dealers.collect::<BTreeSet<_>>().into_iter().map(|dealer| async move {
             (dealer, self.ask::<PriceList>(dealer, &DealerQuestion::Prices).await)
         });
         let mut book = Book::default();
-        for (dealer, answer) in answers.buffered(DEALERS_ASKED_AT_ONCE).collect::<Vec<_>>().await {
+        for (dealer, answer) in join_all(answers).await {
             match answer {
                 Ok(PriceList { prices }) if prices.len() <= PRICES_MAX => {
                     book.dealers.push(DealerPrices { dealer, prices });
@@ -129,7 +139,7 @@ impl Market {
             }
         }
         let known = Known { book: Arc::new(book), keys };
-        *latest = Some((Instant::now(), known.clone()));
+        self.latest.send_replace(Some((Instant::now(), known.clone())));
         Ok(known)
     }
 
@@ -148,6 +158,7 @@ impl Market {
             let asked =
                 QuoteRequest { from: step.price.from, to: step.price.to, wanted, ..*request };
             let signed = self.firm_quote(step.dealer, &asked, keys).await;
+            let signed = signed.and_then(|it| keeping_to(&step.price, it));
             let signed = signed.map_err(|reason| (step.dealer, reason))?;
             let (place, next) = match wanted {
                 Wanted::Send(_) => (quotes.len(), Wanted::Send(signed.quote.gives.amount)),
@@ -181,14 +192,15 @@ impl Market {
                 && (account.institution(), keys.get(&account))
                     == (dealer.institution, Some(&dealer.key));
         }
-        match is_answer {
-            true if quote.expires > wall_clock() => Ok(signed),
-            true => {
-                Err("its quote has expired already, so one of the two clocks is wrong".to_owned())
-            }
-            false => Err("its quote is not the one that was asked for, or not signed with its key"
-                .to_owned()),
+        if !is_answer {
+            return Err("its quote is not the one that was asked for, or not signed with its key"
+                .to_owned());
         }
+        let now = wall_clock();
+        if quote.expires <= now || quote.expires > now.plus_ms(QUOTE_MS_MAX) {
+            return Err("its quote has expired already, or lasts longer than an hour".to_owned());
+        }
+        Ok(signed)
     }
 
     async fn ask<T: DeserializeOwned>(
@@ -207,6 +219,16 @@ impl Market {
         serde_json::from_slice(&reply.body)
             .map_err(|it| shown(&format!("its reply cannot be read: {it}")))
     }
+}
+
+/// Otherwise a dealer could win every path with a price that it never gives.
+fn keeping_to(price: &Price, signed: SignedQuote) -> Result<SignedQuote, String> {
+    let Quote { takes, gives, .. } = signed.quote;
+    let due = price.rate.takes_for(gives.amount).map(|it| it.get());
+    let is_fair = due
+        .is_some_and(|due| takes.amount.get() <= due.saturating_add(due / SLIP_DIVISOR))
+        || price.rate.gives_for(takes.amount).is_some_and(|due| gives.amount >= due);
+    if is_fair { Ok(signed) } else { Err("its quote is worse than its published price".to_owned()) }
 }
 
 async fn dealer_keys(client: &Client) -> Result<Arc<BTreeMap<AccountId, PublicKey>>, AskError> {
@@ -231,4 +253,30 @@ fn check(
 
 fn listed(reasons: &[String]) -> String {
     if reasons.is_empty() { String::new() } else { format!(" ({})", reasons.join("; ")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::market::Rate;
+    use crate::{Amount, AssetId, ChainId, Hash, InstitutionId, SigningKey, TimeMs};
+
+    #[test]
+    fn a_quote_may_be_half_a_percent_worse_than_its_price_and_rounded() {
+        let (from, to, rate) =
+            ("JPY".parse().unwrap(), "GBP".parse().unwrap(), Rate::new(1, 2).unwrap());
+        let price = Price { from, to, rate, most: Amount::new(u128::MAX) };
+        let account = AccountId::issuer(InstitutionId::new(1), AssetId::new(1), ChainId::new(1));
+        let is_kept = |(takes, gives)| {
+            let side =
+                |minor| QuoteSide { account, asset: AssetId::new(1), amount: Amount::new(minor) };
+            let (takes, gives, expires) = (side(takes), side(gives), TimeMs::new(1));
+            let quote = Quote { nonce: 0, payer: account, payee: account, takes, gives, expires };
+            keeping_to(&price, quote.signed(&Hash::ZERO, &SigningKey::from_seed([1; 32]))).is_ok()
+        };
+        assert_eq!(
+            [(3, 1), (4, 1), (2_010, 1_000), (2_011, 1_000)].map(is_kept),
+            [true, false, true, false]
+        );
+    }
 }

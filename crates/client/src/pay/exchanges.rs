@@ -6,7 +6,7 @@ use tributary_chain::terms::{ExchangeRefund, ExchangeTerms, Purpose};
 use tributary_ledger::proof::ExchangeProof;
 use tributary_ledger::refund_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, ChainId, PaymentId, Reference};
+use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, PaymentId, Reference};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::{AskError, Client, Key, LookupError, Request, new_payment_id};
@@ -155,18 +155,22 @@ impl Client {
         Ok(RefundableExchange { exchange, refunded })
     }
 
-    /// Whether the exchange under this request's id has exactly its legs.
+    /// Whether the exchange under this request's id has exactly its legs. It had the outcome `code` before.
     pub(super) async fn has_legs_of(
         &self,
         chain: ChainId,
         request: &Request,
+        code: OutcomeCode,
     ) -> Result<bool, AskError> {
         let (payment, terms) = (request.payment(), request.terms());
         let expected =
             terms.purpose.exchange().and_then(|it| it.legs(payment.id, payment.reference));
-        let found = self.exchange_on(chain, payment.id).await?;
-        // It can have come back since its outcome was read. Then it has moved nothing, whatever its legs were.
-        Ok(found.is_none_or(|it| Some(it.legs().map(|leg| leg.payment).collect()) == expected))
+        match self.exchange_on(chain, payment.id).await? {
+            Some(found) => Ok(Some(found.legs().map(|leg| leg.payment).collect()) == expected),
+            // It has come back since, and so has moved nothing, whatever its legs were.
+            None if code.is_pending() => Ok(true),
+            None => Err(AskError::OtherAnswer { asked: "the legs of a committed exchange" }),
+        }
     }
 
     async fn exchange_on(

@@ -57,6 +57,15 @@ impl Client {
                 && (id == request.payment().id || request.terms().key.is_some())
                 && proof.receipt.code == outcome.receipt.code
                 && proof.receipt.link() == request.terms().link(id);
+            let is_same = is_same
+                && (request.terms().purpose.exchange().is_none()
+                    || (self.has_legs_of(
+                        outcome.chain,
+                        &request.clone().with_id(id),
+                        proof.receipt.code,
+                    ))
+                    .await
+                    .map_err(|it| it.to_string())?);
             if is_same { Ok(()) } else { Err("the proof is of another outcome".to_owned()) }
         };
         let unknown = |reason| PayError::Unknown { id: request.payment().id, reason };

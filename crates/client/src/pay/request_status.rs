@@ -135,7 +135,9 @@ impl Client {
             Purpose::Split(_) | Purpose::Capture(_) | Purpose::SplitCapture(_) => {
                 self.has_exactly_its_legs(chain, request).await?
             }
-            Purpose::Exchange(_) => Box::pin(self.has_legs_of(chain, request)).await?,
+            Purpose::Exchange(_) => {
+                Box::pin(self.has_legs_of(chain, request, receipt.code)).await?
+            }
             _ => !receipt.code.is_hold_or_void(),
         })
     }

@@ -59,8 +59,9 @@ impl Client {
                 return Err(Box::pin(self.compliance().naming_rule(request, error, deadline)).await);
             }
         };
-        // `submit` has checked a fresh receipt already.
+        // `submit` has checked a fresh receipt already. That of an exchange does not name the other end.
         let is_checked = fresh == Some(done.outcome)
+            && request.terms().purpose.exchange().is_none()
             && done.outcome.receipt.link() == request.terms().link(done.id);
         if self.checks_proofs && !is_checked {
             return Box::pin(self.check_done(request, done, deadline)).await;

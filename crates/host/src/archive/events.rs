@@ -93,7 +93,9 @@ fn events(
         // A payee hears of a refusal only if it has heard that the payment was pending.
         let concerns_payee = is_late || !receipt.code.is_refused();
         let is_arrival = is_late
-            && (payment.kind == PaymentKind::Transfer && arrivals.contains(record)
+            && (payment.kind == PaymentKind::Transfer
+                && payment.debit.is_user()
+                && arrivals.contains(record)
                 || receipt.exchange_step() == Some(ExchangeStep::Arrived));
         let is_event = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
         let (position, time) = (block.position(index as usize)?, block.header.time);

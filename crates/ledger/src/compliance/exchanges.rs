@@ -9,7 +9,7 @@ use std::slice::from_ref;
 use tributary_chain::policy::rule::Tested;
 use tributary_chain::terms::end_to_end;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, OutcomeCode, PaymentKind, TimeMs};
+use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, TimeMs};
 
 use super::checks::{Checked, Tests, refuse};
 use crate::execute::block::Block;
@@ -30,12 +30,17 @@ impl UserChain {
         let ([first, .., last], false) = (legs, core.compliance.policies().is_empty()) else {
             return Ok(None);
         };
-        let rule_on = |payment: Payment| match payer {
-            Some(row) => self.rule_on(core, block.time, Tested::Payer, from_ref(&payment), row),
-            None => (core.rule_on_merchant(from_ref(&payment)), None),
+        // As for a split, each owner's highest fee counts. The second payment has no amount, so none counts twice.
+        let rule_on = |one: Payment, other: Payment| {
+            let both = [one, Payment { amount: Amount::ZERO, ..other }];
+            match payer {
+                Some(row) => self.rule_on(core, block.time, Tested::Payer, &both, row),
+                None => (core.rule_on_merchant(&both), None),
+            }
         };
-        let (mut ruling, periods) = rule_on(end_to_end(first, last, first));
-        let (of_leg, _) = rule_on(as_tested(first));
+        let (whole, own_leg) = (end_to_end(first, last, first), as_tested(first));
+        let ((mut ruling, periods), (of_leg, _)) =
+            (rule_on(whole, own_leg), rule_on(own_leg, whole));
         let shown = |it: Refusal| if payer.is_some() { it } else { it.code.into() };
         refuse(ruling.refusal.or(of_leg.refusal), OutcomeCode::PolicyRefused).map_err(shown)?;
         for leg in &legs[1..] {
@@ -47,11 +52,10 @@ impl UserChain {
             Some(row) => self.check_exchange_payee(core, block.time, (first.debit, last), row)?,
             None => None,
         };
-        ruling.approvals.extend(of_leg.approvals.iter().cloned());
+        ruling.approvals.extend(of_leg.approvals);
         core.check_approvals(context, &ruling.approvals, block.time).map_err(shown)?;
-        let dearer = if of_leg.fee_sum() > ruling.fee_sum() { &of_leg } else { &ruling };
-        if let Some(payer) = payer.filter(|_| !dearer.fees.is_empty()) {
-            let fees = self.check_fees(core, block, context, (payer, from_ref(first)), dearer)?;
+        if let Some(payer) = payer.filter(|_| !ruling.fees.is_empty()) {
+            let fees = self.check_fees(core, block, context, (payer, from_ref(first)), &ruling)?;
             writes.get_or_insert_default().fees = Some(fees);
         }
         if let Some(renewed) = payer.zip(periods) {
@@ -68,9 +72,10 @@ impl UserChain {
         (payer, last): (AccountId, &Payment),
         row: u32,
     ) -> Checked {
-        let kind = if payer.is_user() { PaymentKind::Transfer } else { last.kind };
+        // Only the first amount of a refund is bounded, so the payee's rules see none.
+        let kind = if payer.is_user() { PaymentKind::Transfer } else { PaymentKind::Payout };
         let whole = Payment { kind, debit: payer, ..*last };
-        let checked = self.check_payee(core, time, last, row);
+        let checked = self.check_payee(core, time, &as_tested(last), row);
         checked.and_then(|_| self.check_payee(core, time, &whole, row)).map_err(|it| it.code.into())
     }
 }

@@ -21,7 +21,7 @@ use crate::execute::block::Block;
 use crate::execute::movement::{check_user_slot, user_chain_of};
 use crate::execute::party::{Party, PartyRow as _};
 use crate::execute::payment::{PaymentContext, moved};
-use crate::limits::{PAYMENT_AMOUNT_MAX, PROXY_RESERVE};
+use crate::limits::{IN_TRANSIT_WITH_EXCHANGES_MAX, PAYMENT_AMOUNT_MAX, PROXY_RESERVE};
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::id_window::Fingerprint;
@@ -132,10 +132,11 @@ impl UserChain {
         }
         short.iter().for_each(|number| self.request_float(core, *number));
         ensure(short.is_empty(), OutcomeCode::FloatTooLow)?;
-        ensure(
-            peer.is_none_or(|it| self.can_ask_for(core, it, legs.len())),
-            OutcomeCode::LimitReached,
-        )
+        let has_room = |peer| {
+            self.can_ask_for(core, peer, legs.len())
+                && self.transfers.count() + legs.len() <= IN_TRANSIT_WITH_EXCHANGES_MAX
+        };
+        ensure(peer.is_none_or(has_room), OutcomeCode::LimitReached)
     }
 
     /// Returns the receipt of the submitted leg. The others are the next late outcomes.

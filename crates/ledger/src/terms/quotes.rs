@@ -30,10 +30,12 @@ impl Core {
         let own_key = context.terms.and_then(|(terms, _)| {
             Some(self.tag_of(&KeyScope::of(context, terms, terms.key?.hash)))
         });
-        let is_new = |it: &KeptKey| {
-            Some(it.tag) != own_key && self.find_key(it.tag, it.institution, time).is_none()
+        let is_new = |(place, it): (usize, &KeptKey)| {
+            Some(it.tag) != own_key
+                && entries[..place].iter().all(|earlier| earlier.tag != it.tag)
+                && self.find_key(it.tag, it.institution, time).is_none()
         };
-        ensure(entries.iter().all(is_new), OutcomeCode::QuoteUsed)?;
+        ensure(entries.iter().enumerate().all(is_new), OutcomeCode::QuoteUsed)?;
         let now = time.max(context.payment.id.time());
         ensure(quotes.iter().all(|it| now < it.quote.expires), OutcomeCode::QuoteExpired)?;
         let limit = self.rules.limits().keys_max;

@@ -103,6 +103,11 @@ impl Transfers {
         self.queues.get(&peer).map_or(0, Queue::len)
     }
 
+    /// The entries for all peers.
+    pub(crate) fn count(&self) -> usize {
+        self.queues.values().map(Queue::len).sum()
+    }
+
     /// What `payers` must be, by the queues.
     fn derived_payers(&self) -> BTreeMap<AccountId, (u32, u128)> {
         let mut payers = BTreeMap::new();

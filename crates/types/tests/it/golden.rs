@@ -160,6 +160,11 @@ fn outcome_codes() {
         "140 policy_refused",
         "141 approval_missing",
         "142 fee_above_maximum",
+        "150 quote_invalid",
+        "151 quote_expired",
+        "152 quote_used",
+        "153 dealer_unavailable",
+        "154 float_too_low",
     ];
     assert_eq!(codes, expected);
     for code in OutcomeCode::ALL {

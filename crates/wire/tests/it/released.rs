@@ -119,6 +119,13 @@ const LATER: &[(&str, &str, &str)] = &[
     ("Action", "change_compliance", "only under rules 8; released programs are refused its proof"),
     ("Action", "change_profile", "only under rules 8; released programs are refused its proof"),
     ("Action", "enforce", "only under rules 8; released programs are refused its proof"),
+    ("OutcomeCode", "quote_invalid", OF_EXCHANGES),
+    ("OutcomeCode", "quote_expired", OF_EXCHANGES),
+    ("OutcomeCode", "quote_used", OF_EXCHANGES),
+    ("OutcomeCode", "dealer_unavailable", OF_EXCHANGES),
+    ("OutcomeCode", "float_too_low", OF_EXCHANGES),
+    ("Query", "ProveExchange", NEW_REQUEST),
+    ("AnswerValue", "ExchangeProof", NEW_REPLY),
     ("Query", "Compliance", NEW_REQUEST),
     ("AnswerValue", "Compliance", NEW_REPLY),
     ("NodeRequest", "SealedPages", "needs rules version 8"),
@@ -176,6 +183,7 @@ const LATER: &[(&str, &str, &str)] = &[
 ];
 
 const NEW_REQUEST: &str = "a new request: its refusal is reported";
+const OF_EXCHANGES: &str = "no read has it, and only the submitter of an exchange gets it";
 const NEW_REPLY: &str = "answers the new request only";
 const BY_HANDSHAKE: &str = "a client that does not ask for it in its handshake gets it as text";
 const OF_TERMS: &str = "only payments with terms get it; nodes reword it for the old queries";
@@ -365,7 +373,11 @@ fn replies_to_submissions_lose_the_codes_after_the_second_release_and_nothing_el
     let older = |code: &OutcomeCode| {
         let known = match *code {
             _ if code.first_rules() <= 7 => return today(code),
-            OutcomeCode::NoHeadroom => OutcomeCode::LimitReached,
+            OutcomeCode::NoHeadroom | OutcomeCode::DealerUnavailable | OutcomeCode::FloatTooLow => {
+                OutcomeCode::LimitReached
+            }
+            OutcomeCode::QuoteInvalid | OutcomeCode::QuoteExpired => OutcomeCode::Malformed,
+            OutcomeCode::QuoteUsed => OutcomeCode::IdReused,
             OutcomeCode::PolicyRefused => OutcomeCode::DebitAccountFrozen,
             _ => OutcomeCode::OwnerSignatureMissing,
         };

@@ -1,8 +1,11 @@
 //! Policies and orders. The bank is the operator, and has the customers. The other institution has a café.
 
+mod desk;
+mod exchanges;
 mod fees;
 mod limits;
 mod orders;
+mod quotes;
 mod releases;
 
 use tributary_chain::compliance::ComplianceChange;
@@ -19,7 +22,7 @@ use tributary_types::{Amount, Hash, RuleId};
 use super::*;
 use crate::harness::owner_key;
 
-struct Wallets {
+pub struct Wallets {
     world: World,
     /// Both have 1,000. Ann is in slot 0 of chain one, and Ben on chain two.
     ann: AccountId,
