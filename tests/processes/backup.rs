@@ -94,7 +94,8 @@ fn a_lost_cluster_comes_back_with_all_that_it_had_acknowledged_before_its_backup
     let cluster = with_accounts(&["--chains", "2", "--relays", "1"]);
     let (vault, stolen) =
         (Vault::new(&cluster), Holder::issue(&cluster, "merchant m1").folder.clone());
-    cluster.says(&format!("certificates revoke {}/certificate.pem", shown(&stolen)), 0, &[]);
+    let revoke = format!("certificates revoke {}/certificate.pem --timeout 30s", shown(&stolen));
+    cluster.says(&revoke, 0, &[]);
     let early = cluster.id_of("pay c1 m1 1.00");
     vault.create(&cluster);
     let first_file = vault.path("backup/chain-1/0/1");

@@ -180,9 +180,20 @@ impl Cluster {
     /// one.
     #[track_caller]
     pub fn says(&self, line: &str, code: i32, parts: &[&str]) {
-        let output = self.run_raw(&line.split(' ').collect::<Vec<_>>());
-        let said = text(&output.stdout) + &text(&output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{line}:\n{said}");
+        self.says_in_time(line, &[], code, parts);
+    }
+
+    /// As [`Cluster::says`], for a command with a short timeout that is safe to repeat. It runs again while it says
+    /// one of `too_slow`, which tell that its time was over before it came to the step under test.
+    #[track_caller]
+    pub fn says_in_time(&self, line: &str, too_slow: &[&str], code: i32, parts: &[&str]) {
+        let (mut said, mut found) = (String::new(), None);
+        wait_until(line, READY_WAIT, || {
+            let output = self.run_raw(&line.split(' ').collect::<Vec<_>>());
+            (said, found) = (text(&output.stdout) + &text(&output.stderr), output.status.code());
+            !too_slow.iter().any(|it| said.contains(it))
+        });
+        assert_eq!(found, Some(code), "{line}:\n{said}");
         assert!(!said.contains('\x1b'), "{line} writes colour codes:\n{said}");
         let words = said.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in parts {

@@ -163,7 +163,9 @@ fn the_same_order_pays_once_and_a_pending_refund_is_told() {
 
     let paused = cluster.pause(&["relay-1"]);
     let refund = format!("pay m1 c1 1.00 {order} --require-final");
-    cluster.says(&format!("{refund} --timeout 3"), 3, &["awaiting_funds", "Not final yet"]);
+    let (hasty, too_slow) =
+        (format!("{refund} --timeout 3"), ["submitted nothing", "outcome is unknown"]);
+    cluster.says_in_time(&hasty, &too_slow, 3, &["awaiting_funds", "Not final yet"]);
     cluster.says("pay c1 m1 0.30", 0, &["committed"]);
     cluster.says("merchants show m1", 0, &["= balance 2.50 GBP", "on its way 0.30 GBP"]);
     drop(paused);

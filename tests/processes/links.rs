@@ -89,7 +89,11 @@ fn payments_reads_and_settlement_go_around_a_cut_with_the_same_rights() {
     assert!(denial.contains("denied: institution 1 may not read"), "{denial}");
     assert!(run(&site, ALPHA, "account ann").contains("6.00"));
 
-    let confirmed = said(&site, ALPHA, "certificates revoke bravo/router.pem --timeout 2s");
+    let mut confirmed = String::new();
+    wait_until("a node has the revocation", WAIT, || {
+        confirmed = said(&site, ALPHA, "certificates revoke bravo/router.pem --timeout 2s");
+        !confirmed.contains("no node has confirmed")
+    });
     assert!(confirmed.contains("CONFIRMED"), "{confirmed}");
     let router = site.http(BRAVO, "router").expect("an address");
     let cut_off = ["broken_links 0", "chain_reachable{chain=\"1\"} 0"];

@@ -195,7 +195,11 @@ async fn a_flood_is_refused_and_payments_go_on(
     let (topic, messages) = ("unread".parse().unwrap(), operator.messages());
     let _unread = bravo.messages().subscribe(&[topic]).await.unwrap();
     let hasty = operator.with_deadline(Duration::from_secs(1));
-    let unanswered = hasty.messages().send(messages.draft(BRAVO, topic, b"")).await;
+    // While `subscribe` waits for the dead router, the other one forgets the subscriber until it asks again.
+    let (mut unanswered, deadline) = (Err(MessageError::NoSubscriber), Instant::now() + WAIT);
+    while unanswered == Err(MessageError::NoSubscriber) && Instant::now() < deadline {
+        unanswered = hasty.messages().send(messages.draft(BRAVO, topic, b"")).await;
+    }
     assert_eq!(unanswered, Err(MessageError::Unanswered));
     let mut flood = JoinSet::new();
     for _ in 0..20 {

@@ -100,7 +100,11 @@ fn check_healthy(cluster: &Cluster) {
     }
     let node = &processes[0]["status"]["node"];
     assert!(node["disks"]["log"]["free_bytes"].as_u64() > Some(0), "{node}");
-    assert_eq!(status["chains"][0]["leader"].as_str(), cluster.leader(1).as_deref());
+    // An election can come between the two commands.
+    wait_until("`status` and `cluster status` name the same leader", SEEN_WITHIN, || {
+        let named = cluster.json(&["status", "--wait", "60"])["chains"][0]["leader"].take();
+        named.as_str() == cluster.leader(1).as_deref()
+    });
     assert!(status["chains"][0]["height"].as_u64() > Some(3), "{status}");
     let log = fs::read_to_string(cluster.path().join("logs/shard-1.log")).expect("a log");
     assert_eq!(log.lines().filter(|line| line.contains(r#""target":"settings""#)).count(), 1);

@@ -21,7 +21,7 @@ const DAY_MS: u64 = 86_400_000;
 const MIDNIGHT_MARGIN: Duration = Duration::from_secs(180);
 
 /// Daily totals begin again at midnight.
-fn wait_if_midnight_is_near() {
+pub fn wait_if_midnight_is_near() {
     wait_until("midnight is past", MIDNIGHT_MARGIN * 2, || {
         Duration::from_millis(DAY_MS - wall_clock().get() % DAY_MS) > MIDNIGHT_MARGIN
     });

@@ -13,9 +13,10 @@ use crate::holder::{Holder, denials, page};
 
 const WAIT: Duration = Duration::from_secs(30);
 
-/// The command for the certificate in a folder.
-fn revoke(folder: &Path) -> String {
-    format!("certificates revoke {}", shown(&folder.join("certificate.pem")))
+/// The command for the certificate in a folder. It waits at most `wait` for the confirmations.
+fn revoke(folder: &Path, wait: Duration) -> String {
+    let file = folder.join("certificate.pem");
+    format!("certificates revoke {} --timeout {}s", shown(&file), wait.as_secs())
 }
 
 fn kill_and_wait_for_restart(cluster: &Cluster, process: &str) {
@@ -31,7 +32,7 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
     till.says("pay c1 m1 1.00", 0, &["committed"]);
     let open = till.client().await;
     let begin = Instant::now();
-    cluster.says(&revoke(&till.folder), 0, &["hf-3 true", "router-1 true", "relay-1 true"]);
+    cluster.says(&revoke(&till.folder, WAIT), 0, &["hf-3 true", "router-1 true", "relay-1 true"]);
     println!("all eight processes confirmed within {:?}", begin.elapsed());
     assert!(matches!(open.admin().books_of(open.chain_ids()[0]).await, Err(AskError::Denied(_))));
     till.says("pay c1 m1 1.00", 1, &["institution/1/till is revoked"]);
@@ -39,7 +40,8 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
 
     let shop = Holder::issue(&cluster, "merchant m1");
     cluster.signal("shard-3", Signal::SIGSTOP);
-    cluster.says(&format!("{} --timeout 2s", revoke(&shop.folder)), 3, &["shard-3 false"]);
+    let hasty = revoke(&shop.folder, Duration::from_secs(2));
+    cluster.says_in_time(&hasty, &["no node has confirmed"], 3, &["shard-3 false"]);
     kill_and_wait_for_restart(&cluster, "shard-3");
     cluster.wait_ready();
     wait_until("it learns", WAIT, || page(&cluster, "shard-3", "revocations").lines().count() == 2);
@@ -55,7 +57,7 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
 async fn a_restarted_router_queues_nothing_until_it_knows_the_revocations() {
     let cluster = Cluster::up(SMALL);
     let till = Holder::issue(&cluster, "front-end till --institution 1");
-    cluster.says(&revoke(&till.folder), 0, &[]);
+    cluster.says(&revoke(&till.folder, WAIT), 0, &[]);
     let signal_nodes = |signal| ["shard-1", "hf-1"].map(|node| cluster.signal(node, signal));
     signal_nodes(Signal::SIGSTOP);
     kill_and_wait_for_restart(&cluster, "router-1");
@@ -75,7 +77,7 @@ fn revoked_processes_return_with_new_certificates_without_a_restart() {
         let folder = cluster.path().join(process);
         let (stolen, pid) = (cluster.path().join("stolen.pem"), cluster.pid(process));
         fs::copy(folder.join("certificate.pem"), &stolen).expect("copied");
-        cluster.says(&revoke(&folder), 0, &[&format!("{process} is revoked")]);
+        cluster.says(&revoke(&folder, WAIT), 0, &[&format!("{process} is revoked")]);
         if process == "router-1" {
             cluster.says("books", 1, &["router/1/router-1 is revoked"]);
         }
@@ -84,7 +86,7 @@ fn revoked_processes_return_with_new_certificates_without_a_restart() {
         wait_until("it is back", WAIT, || cluster.run_raw(&["books"]).status.success());
         cluster.says("pay c1 m1 1.00", 0, &["committed"]);
         cluster.run(&["merchants", "--settled"]);
-        cluster.run(&["certificates", "revoke", shown(&stolen)]);
+        cluster.run(&["certificates", "revoke", shown(&stolen), "--timeout", "30s"]);
         assert_eq!(cluster.pid(process), pid);
     }
     assert!(denials(&cluster, "shard-1", "revoked") >= 2);
