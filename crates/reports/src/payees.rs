@@ -5,7 +5,9 @@ use std::str::FromStr;
 
 use thiserror::Error;
 use tributary_client::messages::{PayeeCheck, PayeeQuestion};
-use tributary_client::{AccountId, AskError, Client, InstitutionId, Key, Payment, PaymentId};
+use tributary_client::{
+    AccountId, AskError, AssetCode, Client, InstitutionId, Key, Payment, PaymentId,
+};
 use tributary_database::names::name_of_text;
 
 pub const ADDRESS_CHARACTERS_MAX: usize = 255;
@@ -32,6 +34,8 @@ pub struct Search<'a> {
 pub struct FoundPayee {
     pub account: AccountId,
     pub needs_approval: bool,
+    /// If the payee's institution has told it just now.
+    pub currency: Option<AssetCode>,
 }
 
 #[derive(Debug, Error)]
@@ -86,15 +90,15 @@ impl Search<'_> {
     /// institution is down. That institution is asked again only if the address is not the account's name.
     pub async fn run(&self, client: &Client) -> Result<FoundPayee, PayeeError> {
         let first = self.first_submission(client).await?;
-        let again = |account| Ok(FoundPayee { account, needs_approval: false });
+        let again = |account| Ok(FoundPayee { account, needs_approval: false, currency: None });
         if let Some(first) = first
             && is_called(first.credit, self.institution, &self.question.account)
         {
             return again(first.credit);
         }
         match (client.messages().check_payee(self.institution, self.question).await, first) {
-            (PayeeCheck::Match { account, needs_approval }, None) => {
-                Ok(FoundPayee { account, needs_approval })
+            (PayeeCheck::Match { account, needs_approval, currency }, None) => {
+                Ok(FoundPayee { account, needs_approval, currency })
             }
             (PayeeCheck::Match { account, .. }, Some(first)) if first.credit == account => {
                 again(account)

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::policy::ruling::FEES_MAX;
+use tributary_chain::terms::end_to_end;
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -52,6 +53,11 @@ impl Compliance<'_> {
         if request.terms().purpose.named_hold().is_some() || account.class().may_be_negative() {
             return Ok(None);
         }
+        let Payment { id, reference, .. } = *request.payment();
+        let exchange = request.terms().purpose.exchange().and_then(|it| it.legs(id, reference));
+        if let Some([first, .., last]) = exchange.as_deref() {
+            return self.ruling_on_exchange(account, first, last).await;
+        }
         let mut legs: Vec<_> = request.legs().collect();
         // A chain tests a refund that proves no payment as a payout.
         if legs[0].kind == PaymentKind::Refund
@@ -59,6 +65,41 @@ impl Compliance<'_> {
         {
             legs[0].kind = PaymentKind::Payout;
         }
+        self.ruling_on_legs(account, legs).await
+    }
+
+    /// A chain tests each end for the whole exchange and for its own leg, and takes the higher fees of the two.
+    async fn ruling_on_exchange(
+        self,
+        account: AccountId,
+        first: &Payment,
+        last: &Payment,
+    ) -> Result<Option<Ruling>, AskError> {
+        let mut leg = if account == first.debit { *first } else { *last };
+        let whole = end_to_end(first, last, &leg);
+        if account == first.debit && !account.is_user() {
+            leg.kind = PaymentKind::Transfer;
+        }
+        let of_whole = self.ruling_on_legs(account, vec![whole]).await?;
+        Ok(match (of_whole, self.ruling_on_legs(account, vec![leg]).await?) {
+            (Some(one), Some(mut other)) => {
+                other.approvals.retain(|it| !one.approvals.contains(it));
+                Some(Ruling {
+                    refusal: one.refusal.or(other.refusal),
+                    needs_totals: one.needs_totals || other.needs_totals,
+                    fees: if other.fee_sum() > one.fee_sum() { other.fees } else { one.fees },
+                    approvals: [one.approvals, other.approvals].concat(),
+                })
+            }
+            (one, other) => one.or(other),
+        })
+    }
+
+    async fn ruling_on_legs(
+        self,
+        account: AccountId,
+        legs: Vec<Payment>,
+    ) -> Result<Option<Ruling>, AskError> {
         let query = ComplianceQuery::Ruling { account, legs };
         match self.ask_home(account, query).await? {
             ComplianceAnswer::Ruling(ruling) => Ok(ruling),

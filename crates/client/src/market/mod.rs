@@ -21,6 +21,7 @@ mod offer;
 mod protocol;
 mod quoting;
 mod rate;
+mod rates_file;
 
 pub use tributary_chain::quote::{
     DEALER_KEY_ACCOUNTS_MAX, QUOTE_MS_MAX, Quote, QuoteSide, SignedQuote,
@@ -33,3 +34,4 @@ pub use self::offer::{Offer, OfferTextError};
 pub use self::protocol::{DealerQuestion, PRICES_MAX, Price, PriceList, QuoteRequest, Wanted};
 pub use self::quoting::{Market, QuoteError};
 pub use self::rate::{Rate, RateTextError};
+pub use self::rates_file::{DayRates, RATES_FILE_BYTES_MAX, RatesFileError};

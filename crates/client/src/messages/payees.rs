@@ -36,6 +36,9 @@ pub enum PayeeCheck {
         /// Whether [`Messages::ask_approval`] must precede a payment.
         #[serde(default)]
         needs_approval: bool,
+        /// That of the account, if the institution tells it. A payer in another currency needs it for a quote.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        currency: Option<AssetCode>,
     },
     /// The payer decides whether this is the party that it means, and then asks again with this name.
     CloseMatch {
@@ -182,7 +185,8 @@ mod tests {
         let (name, slot) = ("bob".parse().unwrap(), Slot::new(1).unwrap());
         let [account, foreign] =
             [bravo, other].map(|it| AccountId::named(AccountClass::User, it, &name, slot));
-        assert_eq!(named(account), PayeeCheck::Match { account, needs_approval: false });
+        let found = PayeeCheck::Match { account, needs_approval: false, currency: None };
+        assert_eq!(named(account), found);
         let issuer = AccountId::issuer(bravo, AssetId::new(1), ChainId::new(1));
         for wrong in [named(foreign), named(issuer), read("ok")] {
             assert_eq!(wrong.result(), "not_possible");
