@@ -21,10 +21,12 @@ use crate::commands::evidence::EvidenceCommand;
 use crate::commands::merchants::MerchantsCommand;
 use crate::commands::pay::PayArguments;
 use crate::commands::pay::hold::HoldCommand;
+use crate::commands::pay::quote::QuoteArguments;
 use crate::commands::pay::refund::RefundArguments;
 use crate::commands::pay::split::SplitCommand;
 use crate::commands::pay::withdrawal::WithdrawalCommand;
 use crate::commands::payment::PaymentArguments;
+use crate::commands::rates::RatesArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
 use crate::commands::rules::RulesCommand;
 use crate::commands::shape::ShapeCommand;
@@ -35,6 +37,7 @@ use crate::commands::verify::ProofsCommand;
 use crate::compliance::alerts::AlertsArguments;
 use crate::compliance::hits::HitsCommand;
 use crate::compliance::screen::ScreenArguments;
+use crate::dealer::DealerCommand;
 use crate::deploy::DeployCommand;
 use crate::import::ImportArguments;
 use crate::index::IndexCommand;
@@ -134,8 +137,19 @@ pub enum UserCommand {
     Pay(PayArguments),
     /// Give back a payment or a part of it.
     ///
-    /// The refunds of a payment never exceed it. Exit codes are as for `pay`.
+    /// The refunds of a payment never exceed it. An exchange goes back by a new quote, at the price
+    /// of today. Exit codes are as for `pay`.
     Refund(RefundArguments),
+    /// List the prices that the dealers tell now, the best first.
+    Rates(RatesArguments),
+    /// Get a firm quote for a payment from one currency to another. It moves no money.
+    ///
+    /// The amounts, the path and the expiry go to stderr, and the quote to stdout. So a script can
+    /// run `quote=$(tributary quote ann shop --receive 20.00)`, and then `pay --quote "$quote"`.
+    Quote(QuoteArguments),
+    /// Register a dealer in currencies, run it, revoke its key, or list all dealers.
+    #[command(subcommand)]
+    Dealer(DealerCommand),
     /// Reserve a customer's money for a merchant, then capture or release it.
     #[command(subcommand)]
     Holds(HoldCommand),

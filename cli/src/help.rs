@@ -3,11 +3,12 @@
 use clap::Command;
 
 /// Every listed command is in one group.
-pub const GROUPS: [(&str, &[&str]); 12] = [
+pub const GROUPS: [(&str, &[&str]); 13] = [
     (
         "Payments",
         &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
     ),
+    ("Exchange", &["rates", "quote", "dealer"]),
     ("Accounts", &["accounts", "merchants", "names"]),
     ("Audit", &["books", "records", "proofs", "evidence", "warehouse"]),
     (

@@ -19,6 +19,7 @@ mod confirm;
 mod connect;
 mod currencies;
 mod database;
+mod dealer;
 mod demo;
 mod deploy;
 mod directory;
@@ -64,6 +65,7 @@ use commands::merchants::MerchantsCommand;
 use commands::verify::ProofsCommand;
 use commands::{evidence, merchants, pay, payment, registry, rules, shape, users};
 use connect::connect;
+use dealer::DealerCommand;
 use output::{Format, print_line};
 
 /// What the fuzz targets use. It may change at any time.
@@ -107,22 +109,30 @@ pub fn main() -> ExitCode {
                 false,
             )
         }
+        Command::User(UserCommand::Dealer(DealerCommand::Serve(it))) => {
+            dealer::serve::main(&required(cluster), &it)
+        }
         Command::User(command) => run_user_command(cluster, output, command),
     }
 }
 
 /// The others look at the processes themselves, or have connections of their own.
 fn can_use_observer(command: &Command) -> bool {
-    use UserCommand::{Api, Backup, Cluster, Demo, Deploy, Node, Status, Top, Warehouse};
+    use UserCommand::{
+        Api, Backup, Cluster, Dealer, Demo, Deploy, Node, Quote, Rates, Status, Top, Warehouse,
+    };
     let Command::User(command) = command else { return false };
     !matches!(
         command,
         Api(_)
             | Backup(_)
             | Cluster(_)
+            | Dealer(_)
             | Demo { .. }
             | Deploy(_)
             | Node(_)
+            | Quote(_)
+            | Rates(_)
             | Status(_)
             | Top { .. }
             | Warehouse(_)
@@ -187,6 +197,9 @@ async fn execute(
         UserCommand::Pay(it) => return pay::run(&root(), &it, format).await,
         UserCommand::Sign(it) => commands::signatures::sign(&it).await?,
         UserCommand::Refund(it) => return pay::refund::run(&root(), &it, format).await,
+        UserCommand::Rates(it) => commands::rates::run(&client().await?, &it, format).await?,
+        UserCommand::Quote(it) => pay::quote::run(&client().await?, &root(), &it, format).await?,
+        UserCommand::Dealer(it) => dealer::run(&client().await?, &root(), it, format).await?,
         UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
         UserCommand::Splits(it) => return pay::split::run(&root(), &it, format).await,
         UserCommand::Withdrawals(it) => return pay::withdrawal::run(&root(), &it, format).await,

@@ -12,6 +12,8 @@ pub mod merchants;
 pub mod pay;
 pub mod payment;
 mod payment_cells;
+mod payment_exchange;
+pub mod rates;
 pub mod registry;
 pub mod rules;
 pub mod shape;

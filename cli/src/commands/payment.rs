@@ -17,13 +17,15 @@ use tributary_database::texts::Texts;
 use tributary_reports::index::Index;
 use tributary_reports::{PaymentWords, party_word};
 
+use super::pay::exchange::{AMOUNT_COLUMNS, Amounts};
 use super::pay::related::HoldFacts;
+use super::payment_exchange::{self, ShownExchange};
 use super::verify::{Proof, write};
 use super::{currency, if_known, payment_cells};
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
 use crate::names::HurriedLabels;
-use crate::output::{Extended, Format, Rows, print};
+use crate::output::{Extended, Format, NamedCell, Rows, print};
 use crate::policy::effects::PolicyEffects;
 use crate::times::{iso, parse_timeout};
 
@@ -61,6 +63,11 @@ const COLUMNS: &[&str] = &[
     "texts",
     "state",
     "captured",
+    "sent",
+    "sent_currency",
+    "received",
+    "received_currency",
+    "rate",
 ];
 /// Those of [`HoldFacts::cells`].
 const HOLD_COLUMNS: [&str; 5] = ["is_open", "remaining", "until", "void_of", "released"];
@@ -105,9 +112,9 @@ pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> R
 async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
     let PaymentArguments { id, proof, timeout, .. } = arguments;
     let client = connect_within(root, *timeout).await?.with_deadline(*timeout);
-    let report = client.payment(*id).await?;
+    let report = payment_exchange::report_of(&client, *id).await?;
     if let Some(path) = proof {
-        write(path, &Proof::Outcome(Box::new(prove(&client, *id).await?)))?;
+        write(path, &Proof::Outcome(Box::new(prove(&client, report.id).await?)))?;
     }
     let unpaid = match &report.verdict {
         Verdict::Committed(at) if report.payment.is_none() => Some(at.chain),
@@ -230,6 +237,7 @@ async fn show(
 ) -> Result<()> {
     let (at, payment) = (report.verdict.outcome(), report.payment);
     let mut labels = HurriedLabels::new(client, root);
+    let exchange = ShownExchange::read(client, &mut labels, report).await?;
     let (payer, payee) = match payment {
         Some(it) => (Some(labels.of(it.debit).await), Some(labels.of(it.credit).await)),
         None => (None, None),
@@ -239,7 +247,7 @@ async fn show(
     let words = payment.zip(at).map(|(payment, at)| PaymentWords::of(&payment, &at.receipt));
     let (shown_type, movement) = words.map(|it| (it.type_field, it.movement)).unzip();
     let belongs_to = words.and_then(|it| it.belongs_to);
-    let refunded = refunded(client, report).await?;
+    let refunded = refunded(client, report, exchange.as_ref()).await?;
     let (payer_type, payee_type) =
         payment.map(|it| (party_word(it.debit), party_word(it.credit))).unzip();
     let mut more = json!({
@@ -259,14 +267,9 @@ async fn show(
     let effects = effects(client, &mut labels, payment.or(held).zip(at)).await;
     effects.add_to(&mut more);
     hold.add_to(&mut more);
+    exchange.iter().for_each(|it| more["exchange"] = it.json());
     tributary_reports::texts::add_to(&mut more, texts);
     let mut cells = vec![
-        ("id", report.id.to_string().into()),
-        ("verdict", describe(&report.verdict).into()),
-        ("outcome", at.map(|at| at.receipt.code.as_str()).into()),
-        ("chain", at.map(|at| at.chain.to_string()).into()),
-        ("height", at.map(|at| at.position.height().to_string()).into()),
-        ("index", at.map(|at| at.position.index().to_string()).into()),
         // A hold and a void have a currency, but no payment.
         ("currency", currency.into()),
         ("refunded", refunded.clone().into()),
@@ -274,6 +277,7 @@ async fn show(
         ("payee_type", payee_type.into()),
         ("document", document.map(|it| it.to_string()).into()),
     ];
+    cells.extend(verdict_cells(report));
     if let (Some(payment), Some(payer), Some(payee)) = (&payment, &payer, &payee) {
         cells.extend(payment_cells::of_payment(client, payment, payer, payee));
     }
@@ -282,11 +286,25 @@ async fn show(
     cells.extend(HOLD_COLUMNS.into_iter().zip(hold.cells()));
     cells.extend(tributary_reports::texts::named_cells(texts));
     cells.extend(hold.state_cells());
+    let amounts = Amounts::cells(exchange.as_ref().map(|it| &it.amounts));
+    cells.extend(AMOUNT_COLUMNS.into_iter().zip(amounts));
     let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
     rows.push_named(cells);
     print(format, &rows, &Extended { first: report, more })?;
-    tell_of_links(shown_type.zip(belongs_to), refunded, &effects);
+    tell_of_links(shown_type.zip(belongs_to), refunded, &effects, exchange.as_ref());
     Ok(())
+}
+
+fn verdict_cells(report: &PaymentReport) -> [NamedCell; 6] {
+    let at = report.verdict.outcome();
+    [
+        ("id", report.id.to_string().into()),
+        ("verdict", describe(&report.verdict).into()),
+        ("outcome", at.map(|at| at.receipt.code.as_str()).into()),
+        ("chain", at.map(|at| at.chain.to_string()).into()),
+        ("height", at.map(|at| at.position.height().to_string()).into()),
+        ("index", at.map(|at| at.position.index().to_string()).into()),
+    ]
 }
 
 async fn effects(
@@ -302,11 +320,15 @@ fn tell_of_links(
     belongs_to: Option<(&str, PaymentId)>,
     refunded: Option<Money>,
     effects: &PolicyEffects,
+    exchange: Option<&ShownExchange>,
 ) {
     if let Some(rule) = &effects.rule {
         tell(&format!("It is refused by the {rule}."));
     }
     effects.fee_lines().for_each(|line| tell(&line));
+    if let Some(exchange) = exchange {
+        return exchange.tell();
+    }
     if let Some((name, id)) = belongs_to {
         tell(&format!("It is a {name} that belongs to {id}."));
     }
@@ -316,7 +338,14 @@ fn tell_of_links(
 }
 
 /// `None` if nothing of it is refunded.
-async fn refunded(client: &Client, report: &PaymentReport) -> Result<Option<Money>> {
+async fn refunded(
+    client: &Client,
+    report: &PaymentReport,
+    exchange: Option<&ShownExchange>,
+) -> Result<Option<Money>> {
+    if let Some(exchange) = exchange {
+        return Ok(exchange.refunded_of(report.id));
+    }
     Ok(match (&report.verdict, report.payment) {
         (Verdict::Committed(_), Some(paid))
             if paid.kind == PaymentKind::Payment || client.reads_returns_of(&paid) =>

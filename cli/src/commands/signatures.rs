@@ -11,11 +11,11 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use tributary_chain::signers::joint_message;
-use tributary_chain::terms::{Terms, approval_message, legs};
+use tributary_chain::terms::{ExchangeTerms, Terms, approval_message, legs};
 use tributary_client::compliance::{RegulatorOrder, SignedOrder};
 use tributary_client::{
-    AccountSigners, AskError, Client, Hash, InstitutionId, JointSignature, KeySignature, Payment,
-    Purpose, Request, Signers, SignersChange, SignersOrder, TimeMs, wall_clock,
+    AccountId, AccountSigners, AskError, Client, Hash, InstitutionId, JointSignature, KeySignature,
+    Payment, Purpose, Request, Signers, SignersChange, SignersOrder, TimeMs, wall_clock,
 };
 use tributary_service::keys::Signer;
 use tributary_types::codec::{Encode as _, decode_exact};
@@ -116,7 +116,7 @@ impl SignatureOptions {
         let expires = expiry(client, &request, stored.as_ref())?;
         let AccountSigners { signers, version, .. } = client
             .admin()
-            .signers(payment.debit)
+            .signers(request.sent().debit)
             .await?
             .context("the payer has no keys, and needs no signature")?;
         let subject = Subject::Payment {
@@ -234,7 +234,7 @@ impl ApprovalOptions {
         }
         let (payment, stored) = (*request.payment(), options.stored()?);
         let expires = expiry(client, request, stored.as_ref())?;
-        let ruling = match client.compliance().ruling(payment.debit, request).await {
+        let ruling = match client.compliance().ruling(request.sent().debit, request).await {
             // A merchant's certificate reads no rules. The chain then counts the signatures.
             Err(AskError::Denied(_)) => None,
             ruling => ruling?,
@@ -327,39 +327,52 @@ impl SignatureFile {
             }
         };
         let is_approval = matches!(self.subject, Subject::Approval { .. });
-        let (verb, further) = match &terms.purpose {
-            Purpose::Plain => ("Pay".to_owned(), &[][..]),
-            Purpose::Split(further) => ("Pay".to_owned(), &further[..]),
-            Purpose::Hold { duration_ms } => {
-                (format!("Hold for {}", period_text(*duration_ms)), &[][..])
-            }
-            Purpose::Refund(_) if payment.debit.is_user() => {
-                ("Return a transfer".to_owned(), &[][..])
-            }
-            Purpose::Refund(_) if is_approval => ("Refund".to_owned(), &[][..]),
-            Purpose::Refund(_)
-            | Purpose::Capture(_)
-            | Purpose::SplitCapture(_)
-            | Purpose::Exchange(_)
-            | Purpose::Void(_) => {
-                bail!("a refund, capture or void needs no signature")
+        let (verb, payer, mut lines) = match &terms.purpose {
+            Purpose::Exchange(exchange) => exchange_in_words(payment, exchange)?,
+            purpose => {
+                let lines = legs(payment, purpose.legs()).map(|it| leg_in_words(&it)).collect();
+                (verb_of(purpose, payment, is_approval)?, payment.debit, lines)
             }
         };
-        let line = |Payment { amount, asset, credit, .. }| {
-            format!("\n  {amount} minor units of asset {asset} to {credit}")
-        };
-        let mut lines: String = legs(payment, further).map(line).collect();
         lines.extend(terms.document.map(|it| format!("\n  for the document {it}")));
         lines.extend(terms.fee_max.map(|it| format!("\n  and at most {it} minor units in fees")));
         lines.extend(terms.key.map(|it| format!("\n  under the key {:032x}", it.hash)));
         let role = if is_approval { "As an approver that a rule names: " } else { "" };
         Ok(format!(
-            "{role}{verb} from {}, once, through institution {sender} before {}:{lines}\nIf you have signed \
+            "{role}{verb} from {payer}, once, through institution {sender} before {}:{lines}\nIf you have signed \
              another file for this, both can pay.",
-            payment.debit,
             iso(*expires)
         ))
     }
+}
+
+fn verb_of(purpose: &Purpose, payment: &Payment, is_approval: bool) -> Result<String> {
+    Ok(match purpose {
+        Purpose::Plain | Purpose::Split(_) => "Pay".to_owned(),
+        Purpose::Hold { duration_ms } => format!("Hold for {}", period_text(*duration_ms)),
+        Purpose::Refund(_) if payment.debit.is_user() => "Return a transfer".to_owned(),
+        Purpose::Refund(_) if is_approval => "Refund".to_owned(),
+        _ => bail!("a refund, capture or void needs no signature"),
+    })
+}
+
+/// The verb, the payer and the lines. The record is only one leg, and need not be the payer's.
+fn exchange_in_words(
+    record: &Payment,
+    terms: &ExchangeTerms,
+) -> Result<(String, AccountId, String)> {
+    let legs = terms.legs(record.id, record.reference).filter(|it| it.contains(record));
+    let Some([first, .., last]) = legs.as_deref() else {
+        bail!("the quotes in the {WHAT} do not belong to its payment");
+    };
+    let verb = if terms.refund.is_some() { "Refund by an exchange" } else { "Pay by an exchange" };
+    let lines =
+        format!("{}, a dealer, so that dealers pay{}", leg_in_words(first), leg_in_words(last));
+    Ok((verb.to_owned(), first.debit, lines))
+}
+
+fn leg_in_words(Payment { amount, asset, credit, .. }: &Payment) -> String {
+    format!("\n  {amount} minor units of asset {asset} to {credit}")
 }
 
 pub fn in_words(Signers { keys, threshold, reset_delay_ms }: &Signers) -> String {

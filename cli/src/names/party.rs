@@ -66,7 +66,7 @@ impl Party<'_> {
     }
 
     /// The merchant that the name could also mean, although it was taken for the customer `found`.
-    pub async fn namesake(&self, client: &Client, found: &Found) -> Option<AccountId> {
+    async fn namesake(&self, client: &Client, found: &Found) -> Option<AccountId> {
         let is_open = self.wanted.is_none() && found.id.class() == AccountClass::User;
         let name = self.name.own_name().filter(|_| is_open)?;
         let merchant = own(&hurried(client, MERCHANT_WAIT_MAX), AccountClass::Hf, &name).await;
@@ -74,7 +74,7 @@ impl Party<'_> {
         Some(merchant.inspect_err(log).ok()??.id)
     }
 
-    pub fn refuse_as_ambiguous(&self, merchant: AccountId, customer: AccountId) -> anyhow::Error {
+    fn refuse_as_ambiguous(&self, merchant: AccountId, customer: AccountId) -> anyhow::Error {
         let Self { name, option, .. } = self;
         anyhow::anyhow!(
             "{name} is the merchant {merchant} and the customer {customer}: add {option} merchant \
@@ -82,7 +82,7 @@ impl Party<'_> {
         )
     }
 
-    pub fn warn_of_namesake(&self) {
+    fn warn_of_namesake(&self) {
         let Self { name, option, .. } = self;
         tell(&format!(
             "warning: {name} is a customer and a merchant, and is taken for the customer. Say which \
@@ -103,4 +103,24 @@ pub async fn merchant_to_pay(
         Some(id) => Ok(Found { id, asset, label: HurriedLabels::new(client, root).of(id).await }),
         None => find_merchant(client, root, name).await,
     }
+}
+
+/// A name that a customer and a merchant share means the customer, and scripts rely on that. But a
+/// customer who pays such a name most likely means the merchant, so that is refused.
+pub async fn tell_of_namesakes(
+    client: &Client,
+    [from, to]: &[Party<'_>; 2],
+    [payer, payee]: [&Found; 2],
+) -> Result<()> {
+    let (of_payer, of_payee) =
+        tokio::join!(from.namesake(client, payer), to.namesake(client, payee));
+    if let Some(merchant) = of_payee.filter(|_| payer.id.class() == AccountClass::User) {
+        return Err(to.refuse_as_ambiguous(merchant, payee.id));
+    }
+    for (party, namesake) in [(from, of_payer), (to, of_payee)] {
+        if namesake.is_some() {
+            party.warn_of_namesake();
+        }
+    }
+    Ok(())
 }

@@ -12,13 +12,14 @@ use crate::repository::Repository;
 use crate::source::Source;
 
 /// Heading and folder of each group of metrics. A file belongs to the last group that has it.
-const GROUPS: [(&str, &str); 7] = [
+const GROUPS: [(&str, &str); 8] = [
     ("All processes", "crates/service/"),
     ("Nodes", "crates/host/"),
     ("Routers", "router/"),
     ("Relays", "relay/"),
     ("Observers", "observer/"),
     ("Gateways", "gateway/"),
+    ("Dealers", "cli/src/dealer/"),
     ("Backups", "crates/host/src/backup/"),
 ];
 

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, bail};
 use tributary_client::messages::ApprovalQuestion;
-use tributary_client::{AmountText, AssetCode, Client, PaymentDraft};
+use tributary_client::{
+    AccountId, AmountText, AssetCode, Client, Key, Payment, PaymentDraft, PaymentId,
+};
 use tributary_reports::InstitutionNames;
-use tributary_reports::payees::{Address, PayeeError, Search};
+use tributary_reports::payees::{Address, FoundPayee, PayeeError, Search};
 
 use super::submission::{Prepared, Submission, SubmitOptions};
 use crate::commands::amount;
@@ -16,7 +18,7 @@ use crate::exit::{OutcomeUnknown, WrongUsage};
 use crate::names::{self, Name};
 use crate::output::Format;
 
-const NOT_SUBMITTED: &str = "this run submitted nothing";
+pub const NOT_SUBMITTED: &str = "this run submitted nothing";
 /// For each answer of the payee's institution.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(20);
 
@@ -54,21 +56,38 @@ async fn prepare(
         }
     };
     let amount = amount(client, typed, asset.id).await?;
+    let payee = find(client, payer.id, (address, name), (options.key, options.id)).await?;
+    let draft = PaymentDraft::between(payer.id, payee.account, amount, asset.id);
+    if payee.needs_approval && !options.dry_run {
+        ask_approval(client, draft.payment(), asset.code).await?;
+    }
+    Ok(Prepared::new(draft.into(), payer.label, vec![address.to_string()]))
+}
+
+/// The account at an address, if it has this name. A retry with a key or id gets its first payee.
+pub async fn find(
+    client: &Client,
+    payer: AccountId,
+    (address, name): (&Address, &str),
+    (key, id): (Option<Key>, Option<PaymentId>),
+) -> Result<FoundPayee> {
     let institution =
         InstitutionNames::read(client).await?.find(&address.institution).map_err(Error::msg)?;
-    let (key, id, question) = (options.key, options.id, &address.question(name));
-    let hurried = client.with_deadline(client.deadline().min(ANSWER_WAIT_MAX));
-    let payee =
-        match (Search { payer: payer.id, key, id, institution, question }).run(&hurried).await {
-            Err(PayeeError::Ask(error)) => return Err(error.into()),
-            Err(error @ PayeeError::Unconfirmed(..)) => bail!(OutcomeUnknown(error.to_string())),
-            found => found.context(NOT_SUBMITTED)?,
-        };
-    if payee.needs_approval && !options.dry_run {
-        let (payer, payee, currency) = (payer.id, payee.account, asset.code);
-        let question = ApprovalQuestion { payer, payee, amount, currency, document: None };
-        hurried.messages().ask_approval(&question).await.context(NOT_SUBMITTED)?;
+    let question = &address.question(name);
+    match (Search { payer, key, id, institution, question }).run(&hurried(client)).await {
+        Err(PayeeError::Ask(error)) => Err(error.into()),
+        Err(error @ PayeeError::Unconfirmed(..)) => bail!(OutcomeUnknown(error.to_string())),
+        found => found.context(NOT_SUBMITTED),
     }
-    let draft = PaymentDraft::between(payer.id, payee.account, amount, asset.id);
-    Ok(Prepared::new(draft.into(), payer.label, vec![address.to_string()]))
+}
+
+/// `payment` has what the payee gets.
+pub async fn ask_approval(client: &Client, payment: &Payment, currency: AssetCode) -> Result<()> {
+    let Payment { debit: payer, credit: payee, amount, .. } = *payment;
+    let question = ApprovalQuestion { payer, payee, amount, currency, document: None };
+    hurried(client).messages().ask_approval(&question).await.context(NOT_SUBMITTED)
+}
+
+fn hurried(client: &Client) -> Client {
+    client.with_deadline(client.deadline().min(ANSWER_WAIT_MAX))
 }

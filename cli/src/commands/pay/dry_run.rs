@@ -1,12 +1,13 @@
-//! `--dry-run`: what the policies would say about a payment, hold or split now.
+//! `--dry-run`: what the policies would say about a payment, hold, split or exchange now.
 
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, anyhow};
-use serde_json::json;
+use serde_json::{Value, json};
 use tributary_client::compliance::{NamedRule, RuleId, Ruling};
-use tributary_client::{AccountId, Amount, Client, OutcomeCode, Payment, Request};
+use tributary_client::{AccountId, Amount, AssetId, Client, OutcomeCode, Payment, Request};
 
+use super::exchange::Amounts;
 use super::submission::{Prepared, Submission};
 use crate::commands::currency;
 use crate::connect::connect_within;
@@ -14,6 +15,13 @@ use crate::exit::tell;
 use crate::names::HurriedLabels;
 use crate::output::{Format, Rows, cells, print};
 use crate::policy::effects::rule_json;
+
+/// The fees and approvals of a ruling, for people and as JSON.
+struct Demands {
+    lines: Vec<String>,
+    fees: Vec<Value>,
+    approvals: Vec<Value>,
+}
 
 impl Submission<'_> {
     /// The exit code is 1 if a rule refuses, or if the fees are above the maximum.
@@ -31,7 +39,9 @@ impl Submission<'_> {
 
     async fn predict(&self, client: &Client, prepared: Prepared) -> Result<ExitCode> {
         let request = &prepared.request;
-        let Payment { debit, credit, asset, .. } = *request.payment();
+        let Payment { debit, credit, asset, amount, .. } = request.sent();
+        let exchange = Amounts::of_request(client, request);
+        let total = if exchange.is_some() { amount.into() } else { request.total() };
         let (mut ruling, mut code) =
             (ruling_on(client, debit, request).await?, OutcomeCode::PolicyRefused);
         if ruling.refusal.is_none() && credit.is_user() {
@@ -46,6 +56,48 @@ impl Submission<'_> {
             (rule, refusal, ruling) =
                 (Some(rule_json(&named)), Some((code, named.reason(code))), Ruling::default());
         }
+        let Demands { mut lines, fees, approvals } = self.demands(client, &ruling, asset).await?;
+        let sum = ruling.fee_sum();
+        if !sum.is_zero() && self.agreed_fee(client, request).await?.is_some_and(|most| sum > most)
+        {
+            let reason = format!("the payer has not agreed to the fees: give --fee-max {sum}");
+            refusal = Some((OutcomeCode::FeeAboveMaximum, reason));
+        }
+        let verdict = match &refusal {
+            Some((code, _)) => code.as_str(),
+            None if approvals.is_empty() => "allowed",
+            None => "needs_approval",
+        };
+        let [payer, payee] = match exchange {
+            // A quote has only the ids.
+            Some(_) => prepared.read_names(client, self.root).await?,
+            None => [prepared.payer, prepared.payees.join(",")],
+        };
+        let code = currency(client, asset);
+        let reason = refusal.map(|it| it.1);
+        let mut document = json!({
+            "submitted": false, "policies": verdict, "amount": total, "fee": sum,
+            "currency": code, "payer": payer, "payee": payee, "reason": reason, "rule": rule,
+            "fees": fees, "approvals": approvals,
+        });
+        if let Some(exchange) = exchange {
+            document["exchange"] = exchange.json();
+            lines.insert(0, exchange.sentence(&payer, &payee));
+        }
+        let mut rows = Rows::new(&["policies", "amount", "fee", "currency", "payer", "payee"])
+            .in_table(&["policies", "amount", "fee", "payer", "payee"]);
+        let (amount, fee) = (client.money(total, asset), client.money(sum, asset));
+        rows.push(cells![verdict, amount, fee, code, payer, payee]);
+        print(self.format, &rows, &document)?;
+        lines.iter().filter(|_| self.format == Format::Table).for_each(|line| tell(line));
+        reason.iter().for_each(|reason| tell(&format!("It would not be accepted: {reason}.")));
+        tell(
+            "Nothing was submitted. A dry run checks the policies of your accounts, and nothing else.",
+        );
+        Ok(if reason.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    }
+
+    async fn demands(&self, client: &Client, ruling: &Ruling, asset: AssetId) -> Result<Demands> {
         let (mut labels, mut lines) = (HurriedLabels::new(client, self.root), Vec::new());
         let (mut fees, mut approvals) = (Vec::new(), Vec::new());
         for fee in &ruling.fees {
@@ -64,42 +116,13 @@ impl Submission<'_> {
                 json!({ "rule": rule_json(&rule), "threshold": threshold, "keys": signers.keys }),
             );
         }
-        let sum = ruling.fee_sum();
-        if !sum.is_zero() && self.agreed_fee(client, request).await?.is_some_and(|most| sum > most)
-        {
-            let reason = format!("the payer has not agreed to the fees: give --fee-max {sum}");
-            refusal = Some((OutcomeCode::FeeAboveMaximum, reason));
-        }
-        let verdict = match &refusal {
-            Some((code, _)) => code.as_str(),
-            None if approvals.is_empty() => "allowed",
-            None => "needs_approval",
-        };
-        let (payer, payee, code) =
-            (prepared.payer, prepared.payees.join(","), currency(client, asset));
-        let reason = refusal.map(|it| it.1);
-        let document = json!({
-            "submitted": false, "policies": verdict, "amount": request.total(), "fee": sum,
-            "currency": code, "payer": payer, "payee": payee, "reason": reason, "rule": rule,
-            "fees": fees, "approvals": approvals,
-        });
-        let mut rows = Rows::new(&["policies", "amount", "fee", "currency", "payer", "payee"])
-            .in_table(&["policies", "amount", "fee", "payer", "payee"]);
-        let (amount, fee) = (client.money(request.total(), asset), client.money(sum, asset));
-        rows.push(cells![verdict, amount, fee, code, payer, payee]);
-        print(self.format, &rows, &document)?;
-        lines.iter().filter(|_| self.format == Format::Table).for_each(|line| tell(line));
-        reason.iter().for_each(|reason| tell(&format!("It would not be accepted: {reason}.")));
-        tell(
-            "Nothing was submitted. A dry run checks the policies of your accounts, and nothing else.",
-        );
-        Ok(if reason.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+        Ok(Demands { lines, fees, approvals })
     }
 
     /// `None` if the payer pays any fee.
     async fn agreed_fee(&self, client: &Client, request: &Request) -> Result<Option<Amount>> {
         Ok(match self.fee_max(client, request).await? {
-            None => client.admin().signers(request.payment().debit).await?.map(|_| Amount::ZERO),
+            None => client.admin().signers(request.sent().debit).await?.map(|_| Amount::ZERO),
             given => given,
         })
     }

@@ -1,9 +1,13 @@
-//! `pay`: one payment between two names, or a split. The modules have the other commands that move
+//! `pay`: one payment between two names, a split, or a quote. The modules have the other commands that move
 //! or reserve money.
 
 mod by_address;
+mod columns;
 mod dry_run;
+pub mod exchange;
+mod exchange_back;
 pub mod hold;
+pub mod quote;
 pub mod refund;
 pub mod related;
 mod report;
@@ -17,6 +21,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use tributary_client::market::Offer;
 use tributary_client::{
     AccountClass, AmountText, AssetCode, AssetId, Client, Done, Leg, Order, PayError, PaymentDraft,
     Request, SPLIT_LEGS_MAX, TimeMs,
@@ -34,10 +39,12 @@ use crate::times::parse_time;
 #[derive(Debug, Args)]
 pub struct PayArguments {
     /// The payer: a name or an id.
-    from: Name,
+    #[arg(required_unless_present = "quote")]
+    from: Option<Name>,
     /// The payee: a name, INSTITUTION/MERCHANT, or an id. Or several merchants with their amounts,
     /// paid all or none: shop=9.00,platform=1.00. With --to, the amount stands here.
-    to: String,
+    #[arg(required_unless_present = "quote")]
+    to: Option<String>,
     /// With exactly the currency's decimals (2.50), or in minor units (250).
     #[arg(allow_hyphen_values = true)]
     amount: Option<AmountText>,
@@ -48,6 +55,12 @@ pub struct PayArguments {
     /// The name of the party at that address.
     #[arg(long, requires = "address")]
     name: Option<String>,
+    /// Pay an exchange from `tributary quote`, in place of payer, payee and amount. A quote pays once.
+    ///
+    /// If you may try again with a new quote, give each attempt the same --key.
+    #[arg(long, value_name = "TEXT")]
+    #[arg(conflicts_with_all = ["from", "address", "asset", "order", "payer_type", "payee_type"])]
+    quote: Option<Offer>,
     /// The currency, if not that of the payer.
     #[arg(long, visible_alias = "currency", value_parser = names::parse_currency)]
     asset: Option<AssetCode>,
@@ -77,30 +90,49 @@ const SPLIT_RULE: &str = "in a split, a customer pays merchants";
 type TypedLeg = (Name, AmountText);
 
 pub async fn run(root: &Path, arguments: &PayArguments, format: Format) -> Result<ExitCode> {
-    if let PayArguments {
-        from, to, address: Some(address), name: Some(name), asset, options, ..
-    } = arguments
-    {
+    let PayArguments { address, name, asset, options, .. } = arguments;
+    let (from, to) = match (&arguments.quote, &arguments.from, &arguments.to) {
+        (Some(offer), ..) => return Box::pin(pay_quote(root, offer, options, format)).await,
+        (None, Some(from), Some(to)) => (from, to),
+        _ => unreachable!("without --quote, both are required"),
+    };
+    if let (Some(address), Some(name)) = (address, name) {
         let payment = AddressedPayment { from, address, name, amount: to, asset: *asset, options };
         return Box::pin(by_address::run(root, payment, format)).await;
     }
-    let legs = typed_legs(arguments).map_err(|error| WrongUsage(format!("{error:#}")))?;
+    let legs = typed_legs(arguments, to).map_err(|error| WrongUsage(format!("{error:#}")))?;
     let submission = Submission {
         order: arguments.order.as_deref(),
-        typed: (arguments.from.to_string(), arguments.to.clone()),
-        ..Submission::new(root, &arguments.options, format)
+        typed: (from.to_string(), to.clone()),
+        ..Submission::new(root, options, format)
     };
-    submission.run(async |client| prepare(client, root, arguments, &legs).await).await
+    submission.run(async |client| prepare(client, root, arguments, from, &legs).await).await
+}
+
+async fn pay_quote(
+    root: &Path,
+    offer: &Offer,
+    options: &SubmitOptions,
+    format: Format,
+) -> Result<ExitCode> {
+    let submission = Submission {
+        typed: (offer.sent().debit.to_string(), offer.sent().credit.to_string()),
+        has_quote: true,
+        ..Submission::new(root, options, format)
+    };
+    let prepare =
+        async |client: &Client| Ok(Prepared::of_exchange(client, root, offer.request()).await);
+    submission.run(prepare).await
 }
 
 /// At least one.
-fn typed_legs(arguments: &PayArguments) -> Result<Vec<TypedLeg>> {
+fn typed_legs(arguments: &PayArguments, to: &str) -> Result<Vec<TypedLeg>> {
     if let Some(amount) = &arguments.amount {
-        let payee = arguments.to.parse::<Name>().map_err(anyhow::Error::msg)?;
+        let payee = to.parse::<Name>().map_err(anyhow::Error::msg)?;
         return Ok(vec![(payee, amount.clone())]);
     }
     let leg = |text| typed_leg(text, "`shop 9.00` or `shop=9.00,fee=1.00`");
-    let legs: Vec<_> = arguments.to.split(',').map(leg).collect::<Result<_>>()?;
+    let legs: Vec<_> = to.split(',').map(leg).collect::<Result<_>>()?;
     ensure!(legs.len() <= SPLIT_LEGS_MAX, "a split has at most {SPLIT_LEGS_MAX} legs");
     // An order's id contains one payee. The same legs in another sequence would pay again.
     ensure!(legs.len() == 1 || arguments.order.is_none(), "give a split --key instead of --order");
@@ -159,17 +191,18 @@ async fn prepare(
     client: &Client,
     root: &Path,
     arguments: &PayArguments,
+    from: &Name,
     legs: &[TypedLeg],
 ) -> Result<Prepared> {
     let (to, amount) = &legs[0];
     let sides = [
-        Party { name: &arguments.from, wanted: arguments.payer_type, option: "--payer-type" },
+        Party { name: from, wanted: arguments.payer_type, option: "--payer-type" },
         Party { name: to, wanted: arguments.payee_type, option: "--payee-type" },
     ];
     let is_split = legs.len() > 1;
     let (payer, payee, asset) = parties(client, root, &sides, arguments.asset, is_split).await?;
     if !is_split {
-        tell_of_namesakes(client, &sides, [&payer, &payee]).await?;
+        names::tell_of_namesakes(client, &sides, [&payer, &payee]).await?;
     }
     // By the time of a retry, a short name can stand for a new account of this institution.
     let is_foreign = payee.id.institution() != client.institution();
@@ -233,24 +266,4 @@ async fn parties(
     let issuer = client.issuer_of(account, asset);
     let issuer = || Found { id: issuer, asset, label: ISSUER.to_owned() };
     Ok((payer.unwrap_or_else(issuer), payee.unwrap_or_else(issuer), asset))
-}
-
-/// A name that a customer and a merchant share means the customer, and scripts rely on that. But a
-/// customer who pays such a name most likely means the merchant, so that is refused.
-async fn tell_of_namesakes(
-    client: &Client,
-    [from, to]: &[Party<'_>; 2],
-    [payer, payee]: [&Found; 2],
-) -> Result<()> {
-    let (of_payer, of_payee) =
-        tokio::join!(from.namesake(client, payer), to.namesake(client, payee));
-    if let Some(merchant) = of_payee.filter(|_| payer.id.class() == AccountClass::User) {
-        return Err(to.refuse_as_ambiguous(merchant, payee.id));
-    }
-    for (party, namesake) in [(from, of_payer), (to, of_payee)] {
-        if namesake.is_some() {
-            party.warn_of_namesake();
-        }
-    }
-    Ok(())
 }

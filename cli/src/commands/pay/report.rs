@@ -12,6 +12,8 @@ use tributary_client::{
 use tributary_reports::party_word;
 use tributary_service::with_causes;
 
+use super::columns::{COLUMNS, EXCHANGE_IN_TABLE, HOLD_IN_TABLE, IN_TABLE, VOID_IN_TABLE};
+use super::exchange::Amounts;
 use super::related::{HoldFacts, Leg};
 use super::submission::{Prepared, Submission};
 use crate::commands::currency;
@@ -20,39 +22,6 @@ use crate::names::HurriedLabels;
 use crate::output::{Extended, Format, Rows, cells, print, print_line, quoted};
 use crate::policy::effects::PolicyEffects;
 use crate::times::iso;
-
-const COLUMNS: &[&str] = &[
-    "id",
-    "outcome",
-    "replay",
-    "chain",
-    "height",
-    "index",
-    "detail",
-    "status",
-    "amount",
-    "currency",
-    "payer",
-    "payee",
-    "position",
-    "reason",
-    "legs",
-    "payer_type",
-    "payee_type",
-    "first_id",
-    "other_legs",
-    "is_open",
-    "remaining",
-    "until",
-    "void_of",
-    "released",
-];
-const IN_TABLE: &[&str] = &["outcome", "amount", "payer", "payee", "chain", "position", "id"];
-const HOLD_IN_TABLE: &[&str] =
-    &["outcome", "amount", "remaining", "payer", "payee", "chain", "position", "id"];
-/// A void has the whole amount of its hold, which is not what it releases.
-const VOID_IN_TABLE: &[&str] =
-    &["outcome", "released", "payer", "payee", "chain", "position", "id"];
 
 pub struct Report {
     id: Option<PaymentId>,
@@ -74,6 +43,7 @@ pub struct Report {
     goal: Status,
     hold: HoldFacts,
     effects: PolicyEffects,
+    exchange: Option<Amounts>,
 }
 
 impl Report {
@@ -100,12 +70,13 @@ impl Report {
             goal,
             hold,
             effects: PolicyEffects::default(),
+            exchange: None,
         }
     }
 
     pub fn unknown(client: &Client, prepared: &Prepared, reason: String) -> Self {
         let request = &prepared.request;
-        let Payment { id, debit, credit, asset, .. } = *request.payment();
+        let Payment { id, debit, credit, asset, .. } = request.sent();
         let amounts = request.legs().map(|leg| client.money(leg.amount, asset));
         let names = (prepared.payer.clone(), prepared.payees.join(","));
         let (goal, void_of) = match &request.terms().purpose {
@@ -113,7 +84,7 @@ impl Report {
             Purpose::Void(hold) => (Status::Voided, Some(*hold)),
             _ => (Status::Paid, None),
         };
-        Self {
+        let report = Self {
             types: Some((party_word(debit), party_word(credit))),
             other_legs: prepared.other_legs.clone(),
             goal,
@@ -121,7 +92,25 @@ impl Report {
             submitted: Some((client.money(request.total(), asset), currency(client, asset))),
             legs: prepared.payees.iter().cloned().zip(amounts).collect(),
             ..Self::not_submitted(names, Some(id), reason)
+        };
+        report.with_exchange(Amounts::of_request(client, request))
+    }
+
+    /// For a command that has found its first submission, and so has submitted nothing.
+    pub fn repeated(sent: &Payment, names: (String, String), outcome: Outcome) -> Self {
+        let code = outcome.receipt.code;
+        let reason = if code.is_committed() { "" } else { code.reason() };
+        Self {
+            status: Status::of(code),
+            outcome: Some(outcome),
+            types: Some((party_word(sent.debit), party_word(sent.credit))),
+            ..Self::not_submitted(names, Some(sent.id), reason.to_owned())
         }
+    }
+
+    pub fn with_exchange(self, exchange: Option<Amounts>) -> Self {
+        let sent = exchange.as_ref().map(|it| (it.sent.clone(), it.currencies[0].clone()));
+        Self { submitted: sent.or(self.submitted), exchange, ..self }
     }
 
     pub fn of(client: &Client, prepared: &Prepared, result: Result<Done, PayError>) -> Self {
@@ -200,7 +189,7 @@ impl Report {
         let is_open = matches!(self.status, Status::Pending | Status::Unknown);
         let ask = |id| format!("tributary payments show {id} --cluster {}", quoted(root));
         // An earlier command with the same key had another id. This id would not tell of that.
-        let has_own_id = options.key.is_none() || self.status == Status::Pending;
+        let has_own_id = !submission.has_key() || self.status == Status::Pending;
         let ask = self.id.filter(|_| is_open && has_own_id).map(ask);
         if let Err(error) = self.print(ask.as_deref(), format) {
             tell(&format!(
@@ -307,6 +296,7 @@ impl Report {
         });
         self.hold.add_to(&mut more);
         self.effects.add_to(&mut more);
+        self.exchange.iter().for_each(|it| more["exchange"] = it.json());
         let mut cells = cells![
             self.id.map(|id| id.to_string()),
             outcome,
@@ -329,20 +319,25 @@ impl Report {
             Leg::ids(&self.other_legs),
         ];
         cells.extend(self.hold.cells());
+        cells.extend(Amounts::cells(self.exchange.as_ref()));
         let mut rows = Rows::new(COLUMNS).in_table(self.table_columns());
         rows.push(cells);
         print(format, &rows, &Extended { first, more })?;
-        for Leg { id, payee, amount } in legs.iter().filter(|_| format == Format::Table) {
+        if format == Format::Table { self.print_parts(&legs) } else { Ok(()) }
+    }
+
+    fn print_parts(&self, legs: &[Leg]) -> Result<()> {
+        for Leg { id, payee, amount } in legs {
             print_line!("   leg {id}: {amount} to {payee}")?;
         }
-        let mut fees = self.effects.fee_lines().filter(|_| format == Format::Table);
-        fees.try_for_each(|line| print_line!("{line}"))
+        self.effects.fee_lines().try_for_each(|line| print_line!("{line}"))
     }
 
     const fn table_columns(&self) -> &'static [&'static str] {
         match (self.goal, self.status) {
             (Status::Voided, _) => VOID_IN_TABLE,
             (_, Status::Held) => HOLD_IN_TABLE,
+            _ if self.exchange.is_some() => EXCHANGE_IN_TABLE,
             _ => IN_TABLE,
         }
     }

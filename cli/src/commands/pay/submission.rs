@@ -12,6 +12,7 @@ use tributary_client::{
 };
 use tributary_reports::texts::SentTexts;
 
+use super::exchange::{learn_assets, legs_of};
 use super::related::Leg;
 use crate::commands::signatures::{ApprovalOptions, SignatureOptions};
 use crate::commands::texts::{TextOptions, parse_reference};
@@ -63,7 +64,7 @@ pub struct SubmitOptions {
 pub struct Earlier {
     /// The id of the payment, capture, leg or hold.
     #[arg(value_name = "ID")]
-    earlier_id: PaymentId,
+    pub earlier_id: PaymentId,
     /// Its customer. Needed only if customers of several chains have used the id.
     #[arg(long)]
     customer: Option<Name>,
@@ -86,7 +87,7 @@ impl Earlier {
         }
     }
 
-    async fn customer(&self, client: &Client, root: &Path) -> Result<Option<AccountId>> {
+    pub async fn customer(&self, client: &Client, root: &Path) -> Result<Option<AccountId>> {
         let Some(name) = &self.customer else { return Ok(None) };
         // The account of another institution's customer cannot be read.
         match name.to_string().parse() {
@@ -105,6 +106,8 @@ pub struct Submission<'a> {
     pub order: Option<&'a str>,
     /// Payer and payee as typed, if the command names them.
     pub typed: (String, String),
+    /// Whether the command names a quote, from which a key follows.
+    pub has_quote: bool,
 }
 
 /// A request whose accounts are looked up.
@@ -119,7 +122,7 @@ pub struct Prepared {
 
 impl<'a> Submission<'a> {
     pub fn new(root: &'a Path, options: &'a SubmitOptions, format: Format) -> Self {
-        Self { root, options, format, order: None, typed: Default::default() }
+        Self { root, options, format, order: None, typed: Default::default(), has_quote: false }
     }
 
     pub fn texts(&self) -> Result<SentTexts> {
@@ -128,7 +131,11 @@ impl<'a> Submission<'a> {
 
     /// Whether the same command is always the same payment.
     pub const fn is_repeatable(&self) -> bool {
-        self.order.is_some() || self.options.id.is_some() || self.options.key.is_some()
+        self.order.is_some() || self.options.id.is_some() || self.has_key()
+    }
+
+    pub const fn has_key(&self) -> bool {
+        self.options.key.is_some() || self.has_quote
     }
 }
 
@@ -166,15 +173,20 @@ impl Prepared {
 
     /// For a request whose accounts come from an earlier payment or hold.
     pub async fn labelled(labels: &mut HurriedLabels, request: Request) -> Self {
-        let payment = request.payment();
+        let payment = request.sent();
         let payer = labels.without_database(payment.debit).await;
         let payee = labels.without_database(payment.credit).await;
         Self::new(request, payer, vec![payee])
     }
 
+    pub async fn of_exchange(client: &Client, root: &Path, request: Request) -> Self {
+        learn_assets(client, &legs_of(&request)).await;
+        Self::labelled(&mut HurriedLabels::new(client, root), request).await
+    }
+
     /// Begins to read the names of payer and payee, where only the database has them.
     pub fn read_names(&self, client: &Client, root: &Path) -> JoinHandle<[String; 2]> {
-        let payment = self.request.payment();
+        let payment = self.request.sent();
         let mut sides =
             [(payment.debit, self.payer.clone()), (payment.credit, self.payees.join(","))];
         let (client, root) = (client.clone(), root.to_owned());

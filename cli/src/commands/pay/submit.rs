@@ -2,10 +2,13 @@
 //! case.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::Result;
-use tokio::time::{Instant, sleep_until, timeout_at};
-use tributary_client::{Amount, Client, DocumentFingerprint, Request, new_payment_id};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tributary_client::{
+    Amount, Client, DocumentFingerprint, Done, OutcomeCode, PayError, Request, new_payment_id,
+};
 use tributary_service::with_causes;
 
 use super::report::Report;
@@ -14,6 +17,10 @@ use crate::commands::texts::{self, NotStored};
 use crate::connect::connect_within;
 use crate::exit::is_unanswered;
 use crate::signals::stop_signal;
+
+/// How long an exchange waits for the floats that its first attempt has made the chain ask for.
+const FLOAT_WAIT: Duration = Duration::from_secs(10);
+const FLOAT_POLL: Duration = Duration::from_millis(200);
 
 impl Submission<'_> {
     /// Submits what `prepare` makes, and prints the outcome, also if it is unknown.
@@ -57,7 +64,7 @@ impl Submission<'_> {
                 let client = client.with_deadline(deadline - Instant::now());
                 let (reading, mut names) = (prepared.read_names(&client, self.root), None);
                 let result = tokio::select! {
-                    result = client.send(&prepared.request) => result,
+                    result = send(&client, &prepared.request, deadline) => result,
                     () = &mut stopped => {
                         return Ok(Report::unknown(&client, &prepared, "interrupted".to_owned()).finish(&self));
                     }
@@ -115,6 +122,21 @@ impl Submission<'_> {
         request: &Request,
     ) -> Result<Option<Amount>> {
         let Some(text) = &self.options.fee_max else { return Ok(None) };
-        crate::commands::amount(client, text, request.payment().asset).await.map(Some)
+        crate::commands::amount(client, text, request.sent().asset).await.map(Some)
+    }
+}
+
+async fn send(client: &Client, request: &Request, deadline: Instant) -> Result<Done, PayError> {
+    let last_try = Instant::now() + FLOAT_WAIT.min(client.deadline() / 2);
+    loop {
+        match Box::pin(client.with_deadline(deadline - Instant::now()).send(request)).await {
+            Err(PayError::NotAccepted { outcome: Some(outcome), .. })
+                if outcome.receipt.code == OutcomeCode::FloatTooLow
+                    && Instant::now() < last_try =>
+            {
+                sleep(FLOAT_POLL).await;
+            }
+            result => return result,
+        }
     }
 }
