@@ -46,7 +46,8 @@ fn leads(cursor: u64) -> NodeReply {
     NodeReply::Delivered(vec![Ok(cursor)])
 }
 
-fn start<const N: usize>(replies: [NodeReply; N]) -> (ChainClient, [Listener; N]) {
+/// Waits for the connections, because a relay passes over a replica whose handshake is slow.
+async fn start<const N: usize>(replies: [NodeReply; N]) -> (ChainClient, [Listener; N]) {
     let authority = CertificateAuthority::create("test", 1).unwrap();
     let (node, relay) = (credentials(&authority, Role::Node), credentials(&authority, Role::Relay));
     let listen = |reply| {
@@ -58,7 +59,14 @@ fn start<const N: usize>(replies: [NodeReply; N]) -> (ChainClient, [Listener; N]
     let link = |listener: &Listener| {
         endpoint.connect(listener.local_addr().unwrap(), Expected::any(RoleKind::Node))
     };
-    let replicas = ChainClient::new(CHAIN, (0..).zip(listeners.iter().map(link)).collect());
+    let links: Vec<_> = listeners.iter().map(link).collect();
+    let connect = async {
+        while !links.iter().all(|link| link.is_connected()) {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), connect).await.unwrap();
+    let replicas = ChainClient::new(CHAIN, (0..).zip(links).collect());
     (replicas, listeners)
 }
 
@@ -66,7 +74,7 @@ fn start<const N: usize>(replies: [NodeReply; N]) -> (ChainClient, [Listener; N]
 async fn no_error_keeps_the_relay_at_one_replica() {
     let overloaded = NodeReply::Error(NodeError::Overloaded { retry_after_ms: u64::MAX });
     let names_itself = NodeReply::Error(NodeError::NotLeader { chain: CHAIN, leader: Some(1) });
-    let (replicas, _nodes) = start([overloaded, names_itself, leads(5)]);
+    let (replicas, _nodes) = start([overloaded, names_itself, leads(5)]).await;
     let request = NodeRequest::Query { chain: CHAIN, query: Query::Channels };
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(5)));
 }
@@ -74,7 +82,7 @@ async fn no_error_keeps_the_relay_at_one_replica() {
 #[tokio::test]
 async fn a_claimed_leader_is_used_until_the_relay_searches_again() {
     let follows = NodeReply::Error(NodeError::NotLeader { chain: CHAIN, leader: Some(2) });
-    let (replicas, _nodes) = start([leads(99), follows, leads(5)]);
+    let (replicas, _nodes) = start([leads(99), follows, leads(5)]).await;
     let request = NodeRequest::Query { chain: CHAIN, query: Query::Channels };
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(99)));
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(99)));
@@ -93,7 +101,7 @@ async fn no_single_validator_of_a_tolerant_chain_answers_a_read() {
         let (height, time) = (BlockHeight::new(height), TimeMs::new(1));
         NodeReply::Answer(Box::new(Answer { chain: CHAIN, height, time, value }))
     };
-    let (replicas, _nodes) = start([99, 5, 5, 5].map(as_of));
+    let (replicas, _nodes) = start([99, 5, 5, 5].map(as_of)).await;
     let replicas = Arc::new(replicas);
     let read = || replicas.read(Hash::ZERO, Query::Channels, Some(0));
     let (_deliveries, queue) = tokio::sync::mpsc::channel(1);

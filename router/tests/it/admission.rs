@@ -60,6 +60,7 @@ async fn a_malformed_payment_is_reported_and_the_others_execute() {
 async fn random_bytes_are_refused_and_the_connection_stays_usable() {
     let cluster = Cluster::start(RouterLimits::default()).await;
     let front_end = cluster.front_end("a");
+    front_end.wait_until_connected().await;
     let answer = front_end.link.request(vec![0xff; 100]).await;
     assert!(matches!(answer, Err(RequestError::Refused(_))), "{answer:?}");
     assert!(front_end.pay_one(payment(1)).await.is_ok());

@@ -136,7 +136,13 @@ pub struct FrontEnd {
 }
 
 impl FrontEnd {
+    /// On a busy machine a handshake can take longer than a request waits for it.
+    pub async fn wait_until_connected(&self) {
+        eventually(|| self.link.is_connected()).await;
+    }
+
     pub async fn ask(&self, request: &RouterRequest) -> RouterReply {
+        self.wait_until_connected().await;
         decode(&self.link.request(encode(request)).await.unwrap()).unwrap()
     }
 

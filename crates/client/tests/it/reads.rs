@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tributary_client::{
-    AccountClass, AccountName, AccountStatus, Amount, BlockHeight, BooksReport, ChainId,
+    AccountClass, AccountName, AccountStatus, Amount, AskError, BlockHeight, BooksReport, ChainId,
     ChannelStatus, ChannelWaitError, FloatPolicy, MerchantView, OutcomeCode, PaymentId, Position,
     Receipt, ReplicaStatus, ResolveError, SettlementStatus, TimeMs, Verdict,
 };
@@ -15,7 +15,9 @@ use tributary_types::{AccountId, Slot};
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, PaymentFound, Query};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
-use crate::router::{ASSET, HF_CHAIN, INSTITUTION, Setup, USER_CHAINS, answer, read};
+use crate::router::{
+    ASSET, HF_CHAIN, INSTITUTION, SHORT_DEADLINES, Setup, USER_CHAINS, answer, read,
+};
 
 fn merchant(number: u32) -> MerchantView {
     let name: AccountName = format!("m{number}").parse().unwrap();
@@ -244,14 +246,21 @@ async fn wait_until_settled_says_at_its_deadline_what_is_missing() {
         }
         other => panic!("{other:?}"),
     });
-    let client = setup.client(&[&listener]).await.with_deadline(Duration::from_millis(30));
-    match client.wait_until_settled().await {
-        Err(ChannelWaitError::Deadline { chain, waited_ms: 30.., missing }) => {
-            assert_eq!(chain, USER_CHAINS[0]);
-            assert_eq!(missing, "payments since block 4 are not in a statement");
+    let client = setup.client(&[&listener]).await;
+    for deadline in SHORT_DEADLINES {
+        match client.with_deadline(deadline).wait_until_settled().await {
+            Err(ChannelWaitError::Deadline { chain, waited_ms, missing }) => {
+                assert!(Duration::from_millis(waited_ms) >= deadline, "{waited_ms}");
+                assert_eq!(chain, USER_CHAINS[0]);
+                assert_eq!(missing, "payments since block 4 are not in a statement");
+                return;
+            }
+            // Each single read has the same deadline.
+            Err(ChannelWaitError::Ask(AskError::Unreachable { .. })) => {}
+            other => panic!("{other:?}"),
         }
-        other => panic!("{other:?}"),
     }
+    panic!("no reply came in time");
 }
 
 #[tokio::test]

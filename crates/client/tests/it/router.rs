@@ -26,6 +26,13 @@ pub const HF_CHAIN: ChainId = ChainId::new(3);
 pub const ASSET: AssetId = AssetId::new(1);
 /// Deadline of the clients in these tests. No repetition takes that long.
 const DEADLINE: Duration = Duration::from_secs(30);
+/// For a call that is to reach its deadline. A test takes the next one if a reply has come too late.
+pub const SHORT_DEADLINES: [Duration; 4] = [
+    Duration::from_millis(50),
+    Duration::from_millis(500),
+    Duration::from_secs(2),
+    Duration::from_secs(8),
+];
 
 /// Returns a router's reply to a request, or `None` for no reply.
 type Script = Box<dyn FnMut(&RouterRequest) -> Option<RouterReply> + Send>;

@@ -13,7 +13,9 @@ use tributary_wire::node::Submitted;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
 
-use crate::router::{ASSET, INSTITUTION, Setup, USER_CHAINS, answer, committed, ids, read};
+use crate::router::{
+    ASSET, INSTITUTION, SHORT_DEADLINES, Setup, USER_CHAINS, answer, committed, ids, read,
+};
 
 fn account(class: AccountClass, name: &str, slot: u16) -> AccountId {
     let name: AccountName = name.parse().unwrap();
@@ -108,15 +110,23 @@ async fn a_router_that_dies_is_replaced_by_another_with_the_same_ids() {
 async fn an_unanswered_item_says_whether_it_may_have_been_executed() {
     let setup = Setup::new();
     let check = async |reply: Option<RouterError>, expected: bool| {
+        let is_silent = reply.is_none();
         let (listener, _) = setup.router(move |_| reply.clone().map(RouterReply::Error));
         let client = setup.client(&[&listener]).await;
-        let client = client.with_deadline(Duration::from_millis(50));
-        match client.submit(&[draft(0)]).await.remove(0) {
-            Err(ItemError::Unanswered { attempts: 1.., may_have_executed, .. }) => {
-                assert_eq!(may_have_executed, expected);
+        for deadline in SHORT_DEADLINES {
+            match client.with_deadline(deadline).submit(&[draft(0)]).await.remove(0) {
+                // The deadline has passed before the first attempt, or has cut the last one off.
+                Err(ItemError::Unanswered { attempts: 0, .. }) => {}
+                Err(ItemError::Unanswered { last, .. })
+                    if !is_silent && last.contains("no answer in time") => {}
+                Err(ItemError::Unanswered { may_have_executed, .. }) => {
+                    assert_eq!(may_have_executed, expected);
+                    return;
+                }
+                other => panic!("{other:?}"),
             }
-            other => panic!("{other:?}"),
         }
+        panic!("no reply came in time");
     };
     check(None, true).await;
     check(Some(RouterError::OutcomeUnknown("no leader".to_owned())), true).await;

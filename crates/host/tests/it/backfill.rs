@@ -53,7 +53,15 @@ fn pay(cluster: &Cluster, count: usize) -> Vec<Paid> {
     let pay = || {
         let payment = transfer(0, 1, 1);
         let paid = cluster.submit(&batch(&cluster.genesis, vec![], vec![payment]));
-        is_executed(&paid.receipts).then_some((payment, paid))
+        if is_executed(&paid.receipts) && !paid.receipts[0].replay {
+            return Some((payment, paid));
+        }
+        // An election can take the reply to an attempt that has paid. Then its repetition is a replay, or too late.
+        let answer = cluster.query(&Query::Payment(payment.id));
+        let AnswerValue::Payment(found) = answer.value else { panic!("{answer:?}") };
+        let first = found.filter(|it| it.receipt.code.is_committed())?;
+        let (height, first_index) = (first.position.height(), first.position.index());
+        Some((payment, Submitted { height, first_index, receipts: vec![first.receipt], ..paid }))
     };
     (0..count).map(|_| eventually("a payment is committed", pay)).collect()
 }
@@ -205,7 +213,8 @@ fn blocks_of(cluster: &Cluster, node: usize, from: BlockHeight) -> Vec<ArchivedB
     let request = NodeRequest::Blocks { chain: CHAIN, from, to: BlockHeight::new(1) };
     eventually("the archive is complete", || match peer.ask(&request) {
         Ok(NodeReply::Blocks(blocks)) if blocks.len() as u64 == from.get() => Some(blocks),
-        Ok(NodeReply::Blocks(_)) | Err(_) => None,
+        // A node that has just been started is unavailable at first.
+        Ok(NodeReply::Blocks(_) | NodeReply::Error(NodeError::Unavailable(_))) | Err(_) => None,
         Ok(other) => panic!("{other:?}"),
     })
 }
@@ -262,7 +271,9 @@ fn stored(
 
 fn store_large_block_and_stop(cluster: &mut Cluster) -> BlockHeight {
     let payments = (0..40).map(|_| transfer(0, 1, 1)).collect();
-    let height = cluster.submit(&batch(&cluster.genesis, vec![], payments)).height;
+    let paid = cluster.submit(&batch(&cluster.genesis, vec![], payments));
+    // After a lost reply, the payments are in an earlier block than their receipts.
+    let height = paid.receipts[0].first().map_or(paid.height, |first| first.height());
     eventually("a state behind it is saved", || {
         pay(cluster, 3);
         cluster.stop(AWAY);

@@ -76,7 +76,15 @@ fn a_node_that_ran_is_not_new() {
     told(&cluster, 0);
     cluster.kill(NODE);
     fs::remove_dir_all(&data).unwrap();
-    let sentence = create(&cluster, Origin::New).unwrap_err();
+    // The command waits only a second for a connection, and goes on without a peer that is slower.
+    let sentence = eventually("node 0 answers in time", || match create(&cluster, Origin::New) {
+        Ok(()) => {
+            fs::remove_dir_all(&data).unwrap();
+            None
+        }
+        Err(sentence) if sentence.starts_with("this node is not new, node-2 ") => None,
+        Err(sentence) => Some(sentence),
+    });
     assert!(sentence.starts_with("this node is not new, node-0 has seen it run"), "{sentence}");
     assert!(!data.exists());
 

@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::sync::LazyLock;
 
 use tributary_host::config::PackSettings;
 use tributary_ledger::Parameters;
 use tributary_objects::ObjectStore;
 use tributary_service::data_dir::{self, Origin};
+use tributary_service::telemetry::{MetricsHandle, install_metrics};
 use tributary_storage::{Database, DatabaseLimits};
 use tributary_transport::Role;
 use tributary_types::payment::Payment;
@@ -23,6 +24,8 @@ use crate::payments::{batch, customer, fresh_id_at, open_and_issue, transfer};
 const WINDOW_BACK_MS: u64 = 3_000;
 const WINDOW_AHEAD_MS: u64 = 1_000;
 const SPARED_MS: u64 = 2 * (WINDOW_BACK_MS + WINDOW_AHEAD_MS);
+
+static METRICS: LazyLock<MetricsHandle> = LazyLock::new(|| install_metrics().unwrap());
 
 /// The first `with_store` nodes share a store. Packs, checkpoints and the log are tiny.
 fn cluster(replicas: u16, with_store: usize) -> Cluster {
@@ -109,12 +112,23 @@ fn lowest(cluster: &mut Cluster, node: usize) -> BlockHeight {
 
 /// Reports a backup up to `last`, and waits until the blocks up to `old` have left the disk.
 fn remove(cluster: &mut Cluster, node: usize, old: BlockHeight, last: BlockHeight) {
+    // The node must have the blocks before it stops, because a stop saves a checkpoint above them.
+    blocks(cluster, node, last);
+    // All nodes with a store set the same gauge of this process. So only this one of them runs.
+    let with_store: Vec<_> = cluster.packs.keys().copied().collect();
+    with_store.iter().for_each(|it| cluster.stop(*it));
+    let (handle, name) = (&*METRICS, "tributary_packs_height");
+    metrics::gauge!(name, "chain" => CHAIN.to_string(), "stage" => "removed").set(0);
+    cluster.start(node);
+    back_up(cluster, node, last);
     eventually("the old blocks are gone", || {
-        back_up(cluster, node, last);
-        // The look at the disk restarts the node, which forgets the backup. It needs a round before that.
-        std::thread::sleep(Duration::from_millis(1_500));
-        (lowest(cluster, node) > old).then_some(())
+        let text = handle.render();
+        let line = text.lines().find(|it| it.starts_with(name) && it.contains("\"removed\""))?;
+        let removed: u64 = line.rsplit(' ').next()?.parse().unwrap();
+        (removed >= old.get()).then_some(())
     });
+    assert!(lowest(cluster, node) > old);
+    with_store.into_iter().filter(|it| *it != node).for_each(|it| cluster.start(it));
 }
 
 fn ask(cluster: &Cluster, query: &Query) -> Result<AnswerValue, NodeError> {

@@ -50,7 +50,13 @@ fn prove(
     ));
     let first = Position::new(header.height, proof.first_index).unwrap();
     for node in cluster.nodes_of(CHAIN) {
-        let told = cluster.router(node).ask(&NodeRequest::ConfirmBatch { chain: CHAIN, first });
+        let (router, confirm) =
+            (cluster.router(node), NodeRequest::ConfirmBatch { chain: CHAIN, first });
+        // The quorum has not waited for every validator. One may still start, or lack the block.
+        let told = eventually("the validator has the block", || match router.ask(&confirm) {
+            Ok(NodeReply::Error(NodeError::Unavailable(_) | NodeError::NotCompared)) => None,
+            told => Some(told),
+        });
         assert_eq!(
             told,
             Ok(NodeReply::BatchConfirmed(BatchConfirmation::of(&hash, header, batch)))

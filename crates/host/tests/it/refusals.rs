@@ -11,7 +11,7 @@ use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
 use tributary_wire::{Canonical, RefusalCause};
 
-use crate::cluster::{BANK, CHAIN, Cluster, HF_CHAIN};
+use crate::cluster::{BANK, CHAIN, Cluster, HF_CHAIN, eventually};
 use crate::payments::{customer, open_and_issue};
 
 fn serves(cluster: &Cluster) -> bool {
@@ -136,7 +136,7 @@ fn a_full_queue_is_told_at_once() {
         acknowledged: u64::MAX,
         wait_ms: 500,
     };
-    let (first, second) = cluster.runtime.block_on(async {
+    let ask_twice = async || {
         let payload = tributary_wire::encode(&wait);
         let (one, two) = (relay.request(payload.clone()), relay.request(payload));
         tokio::pin!(one, two);
@@ -145,9 +145,14 @@ fn a_full_queue_is_told_at_once() {
             answered = &mut one => (answered, two.await),
             answered = &mut two => (answered, one.await),
         }
-    });
+    };
     let reply = |bytes: Bytes| tributary_wire::decode::<NodeReply>(&bytes).unwrap();
-    let first = reply(first.unwrap());
+    // On a busy machine the wait can end before the other request is read, or before its reply is.
+    let (first, second) = eventually("a reply comes before the wait ends", || {
+        let (first, second) = cluster.runtime.block_on(ask_twice());
+        let first = reply(first.unwrap());
+        (first != NodeReply::Outgoing(None)).then_some((first, second))
+    });
     assert!(matches!(first, NodeReply::Error(NodeError::Overloaded { .. })), "{first:?}");
     assert_eq!(reply(second.unwrap()), NodeReply::Outgoing(None));
     assert!(serves(&cluster));

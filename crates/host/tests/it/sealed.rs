@@ -144,6 +144,18 @@ impl Scene {
         }
     }
 
+    /// A follower that lags has none of the pages yet.
+    fn wait_until_executed(&self, nodes: &[usize]) {
+        let height = self.cluster.query(&Query::Books).height;
+        let status = NodeRequest::Query { chain: CHAIN, query: Query::Status };
+        for node in nodes.iter().map(|node| self.cluster.router(*node)) {
+            eventually("the replica has executed everything", || {
+                matches!(node.ask(&status), Ok(NodeReply::Answer(it)) if it.height >= height)
+                    .then_some(())
+            });
+        }
+    }
+
     fn keys_query() -> Query {
         let (debit, credit) = (customer(0), shop());
         let scope = |number| KeyScope { institution: BANK, debit, credit, hash: key(number).hash };
@@ -229,6 +241,7 @@ fn a_query_that_cannot_read_its_page_is_unavailable() {
 #[test]
 fn pages_come_from_peers_after_damage_and_after_the_loss_of_each_disk() {
     let mut scene = Scene::new(3);
+    scene.wait_until_executed(&[0, 1, 2]);
     (0..3).for_each(|node| scene.restart(node));
     scene.cluster.wait_until_ready();
     [0, 1].into_iter().for_each(|node| scene.damage(node));
@@ -258,14 +271,7 @@ fn a_peer_serves_the_pages_that_it_has_only_in_memory() {
     let mut cluster = Cluster::new(3);
     cluster.start(2);
     let mut scene = Scene::on(cluster);
-    let height = scene.cluster.query(&Query::Books).height;
-    let status = NodeRequest::Query { chain: CHAIN, query: Query::Status };
-    for node in [0, 2].map(|node| scene.cluster.router(node)) {
-        eventually("the replica has executed everything", || {
-            matches!(node.ask(&status), Ok(NodeReply::Answer(it)) if it.height >= height)
-                .then_some(())
-        });
-    }
+    scene.wait_until_executed(&[0, 2]);
     scene.cluster.wait_until_ready();
     scene.cluster.stop(0);
     scene.cluster.kill(1);

@@ -90,6 +90,8 @@ fn a_lost_disk_is_refilled_although_the_senders_files_are_damaged() {
 #[test]
 fn only_a_node_of_the_chain_gets_a_part_of_a_snapshot() {
     let cluster = cluster();
+    // The two others make a quorum while node 0 still starts.
+    cluster.wait_until_ready();
     let request = NodeRequest::SnapshotPart { chain: CHAIN, index: 1, offset: 0 };
     let ask = |role, name| {
         crate::cluster::Peer { cluster: &cluster, link: cluster.link_as(role, name, 0) }

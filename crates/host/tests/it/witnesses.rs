@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tributary_chain::EngineKind;
 use tributary_decisions::reads::confirmed_read::ConfirmedRead;
@@ -70,7 +70,11 @@ fn check_reads_under_load(cluster: &Cluster) {
         }
     };
     let read_all = async {
-        for query in queries.iter().cycle().take(3 * queries.len()) {
+        let end = Instant::now() + Duration::from_secs(30);
+        // A slow disk can hold the first payment up for longer than three rounds of reads take.
+        let is_unpaid = || acknowledged.get() == 0 && Instant::now() < end;
+        let rounds = (0..).take_while(|round| *round < 3 || is_unpaid());
+        for query in rounds.flat_map(|_| &queries) {
             let before = acknowledged.get();
             let mut read = ConfirmedRead::new(cluster.genesis.hash(), CHAIN, query.clone());
             let deadline = tokio::time::Instant::now() + Duration::from_secs(30);

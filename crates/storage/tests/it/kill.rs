@@ -136,8 +136,9 @@ fn every_acknowledged_log_write_survives_sigkill() {
 fn a_log_is_in_use_while_another_process_holds_it_and_not_after_its_end() {
     let directory = tempfile::tempdir().unwrap();
     let mut child = child_command("log", directory.path()).stdout(Stdio::piped()).spawn().unwrap();
-    let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    assert!(lines.map_while(Result::ok).any(|line| line.starts_with(DONE)));
+    // The pipe stays open. Otherwise the child would end at its next report, and free the log.
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    assert!(lines.by_ref().map_while(Result::ok).any(|line| line.starts_with(DONE)));
     let refused = open_log(directory.path()).err().map(|fault| fault.to_string());
     child.kill().unwrap();
     child.wait().unwrap();
