@@ -180,8 +180,7 @@ impl Scenario {
         let (chains, replicas) = sizes(&mut shape, given);
         let relays = number(&mut shape, 1, 3);
         let shared_nodes = shape.happens(Chance::percent(60));
-        let mut faults = root.fork("faults");
-        let drawn = Profile::random(&mut faults);
+        let drawn = Profile::random(&mut root.fork("faults"));
         let mut load = root.fork("load");
         let is_long = given.long && root.fork("length").happens(LONG);
         let calm = given.calm.map_or(1, NonZero::get);

@@ -141,7 +141,6 @@ impl Chain {
     ) -> Option<()> {
         let legs = self.take_oldest(source, id)?;
         let (last, payer) = (legs.last()?, (legs.len() > 1).then(|| legs[0].debit));
-        self.block.seen.extend(payer.map(|_| "exchange: follows its payee"));
         let Some(owner) = self.elsewhere(last.credit) else {
             let credited = self.credit_transfer(source, last, payer);
             let end = credited.map_or_else(|refused| End::Refused(refused.code), End::CreditedHere);
@@ -158,6 +157,9 @@ impl Chain {
         };
         legs.iter().try_for_each(|leg| self.be_owed(source, leg.asset, leg.amount.get()))?;
         self.ask_for_credit(next, &legs);
+        self.block
+            .seen
+            .extend(payer.filter(|_| next != source).map(|_| "exchange: follows its payee"));
         Some(())
     }
 

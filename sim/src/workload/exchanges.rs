@@ -20,13 +20,16 @@ use crate::prng::Chance;
 /// Most quotes last so long that they pay after any fault.
 const QUOTE_MS: [u64; 4] = [1_500, 20_000, 60_000, 3_000_000];
 const PENCE_MAX: u64 = 60;
+/// How many wishes are tried to find one with a payee that moves.
+const DRAWS_MAX: usize = 20;
 /// A party in pounds or euros is one of all other orders, which freeze it and give it an owner.
 const USUAL_ACCOUNT: Chance = Chance::percent(40);
 const KEYED: Chance = Chance::percent(35);
 /// In a run with policies, a customer states a maximum fee. With the same chance it brings an approval.
 const FOR_POLICIES: Chance = Chance::percent(30);
 
-const KINDS: [OrderKind; 7] = [
+const KINDS: [OrderKind; 8] = [
+    (25, Workload::exchange_to_moving_payee),
     (40, Workload::new_exchange),
     (18, Workload::refund_exchange),
     (12, Workload::quote_again),
@@ -53,6 +56,17 @@ impl Workload {
 
     fn new_exchange(&mut self, context: &mut Context) -> Option<Order> {
         let wish = self.some_wish(context)?;
+        let (payment, terms) = self.exchange_for(wish, None, context)?;
+        Some(self.order_with(context, &payment, terms))
+    }
+
+    /// The payee's slot is in a step of a move, so the last leg may have to follow it.
+    fn exchange_to_moving_payee(&mut self, context: &mut Context) -> Option<Order> {
+        let slots = context.growth.shape.as_ref()?.step.as_ref()?.group.slots;
+        let mut drawn = (0..DRAWS_MAX).filter_map(|_| self.some_wish(context));
+        let wish = drawn.find(|it| {
+            it.payer.is_user() && slots.has_user(it.payee) && !slots.has_user(it.payer)
+        })?;
         let (payment, terms) = self.exchange_for(wish, None, context)?;
         Some(self.order_with(context, &payment, terms))
     }

@@ -7,6 +7,7 @@ mod bft;
 mod charter;
 mod clearing;
 mod digest;
+mod exchanges;
 mod growth;
 mod links;
 mod model;

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 use tributary_sim::model::Difference;
 use tributary_types::OutcomeCode::{
-    self, ApprovalMissing, FeeAboveMaximum, NoHeadroom, PolicyRefused,
+    self, ApprovalMissing, DealerUnavailable, FeeAboveMaximum, FloatTooLow, NoHeadroom,
+    PolicyRefused, QuoteExpired, QuoteInvalid, QuoteUsed,
 };
 
 use crate::model_workload::Workload;
@@ -28,9 +29,11 @@ fn ledgers_do_what_the_model_says() {
         }
     }
     let rare = OutcomeCode::ALL.iter().filter(|code| seen.get(code).is_none_or(|seen| *seen < 5));
-    // The whole cluster reaches the outcomes of terms, headroom and policies: see `upgrades.rs`, `clearing.rs`
-    // and `policies.rs`.
+    // The whole cluster reaches the outcomes of terms, headroom, policies and exchanges: see `upgrades.rs`,
+    // `clearing.rs`, `policies.rs` and `exchanges.rs`.
     let elsewhere = [NoHeadroom, PolicyRefused, ApprovalMissing, FeeAboveMaximum];
+    let of_exchanges = [QuoteInvalid, QuoteExpired, QuoteUsed, DealerUnavailable, FloatTooLow];
+    let rare = rare.filter(|code| !of_exchanges.contains(code));
     let rare = rare.filter(|code| !code.is_of_terms() && !elsewhere.contains(code));
     // This outcome needs many accounts or messages. The next test reaches it.
     let rare: Vec<_> = rare.filter(|code| **code != OutcomeCode::LimitReached).collect();

@@ -80,7 +80,7 @@ impl Chain {
         let after = self.after_paying(payment.debit, sum_of(legs));
         let mut applying: Vec<_> =
             rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned().collect();
-        let fees = self.fees_of(legs, &applying, &after);
+        let fees = self.fees_of(legs, &rules, &after);
         let after = After { balance: after.balance.saturating_sub(sum_of(&fees)), ..after };
         applying.extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned());
         Ruling { applying, fees, reads_totals: rules.iter().any(|it| reads_totals(&it.rule.when)) }
@@ -171,10 +171,10 @@ impl Chain {
 
     /// Of the cluster's rules and of the institution's, the first with a fee counts. If the legs of a split have
     /// different ones, the dearest of those that can be paid does.
-    fn fees_of(&mut self, legs: &[Payment], applying: &[Bound], after: &After) -> Vec<Payment> {
+    fn fees_of(&mut self, legs: &[Payment], rules: &[Bound], after: &After) -> Vec<Payment> {
         let (first, mut fees) = (legs[0], Vec::new());
         for is_of_cluster in [true, false] {
-            let own = applying.iter().filter(|it| it.is_of_cluster == is_of_cluster);
+            let own = rules.iter().filter(|it| it.is_of_cluster == is_of_cluster);
             let rates = [legs].into_iter().chain(legs.chunks(1)).filter_map(|part| {
                 own.clone().find_map(|it| match it.rule.then {
                     Consequence::Fee(rate) if applies(&it.rule.when, part, after) => Some(rate),

@@ -3,10 +3,9 @@
 use tributary_chain::policy::rule::Consequence;
 use tributary_types::OutcomeCode::{DealerUnavailable, PolicyRefused};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, PaymentKind};
+use tributary_types::{AccountId, Amount, PaymentKind};
 
 use super::checks::{Passed, refused_by};
-use super::rules::sum_of;
 use crate::model::chain::{Chain, Refused, SignedPayment};
 
 impl Chain {
@@ -19,7 +18,10 @@ impl Chain {
         legs: &[Payment],
     ) -> Result<Passed, Refused> {
         let told = |it: Refused| if whole.debit.is_user() { it } else { it.code.into() };
-        let rulings = [*whole, by_accounts(&legs[0])].map(|it| self.rule_on_payer(&[it]));
+        // As legs of a split, of which only the first has an amount.
+        let (own, amount) = (by_accounts(&legs[0]), Amount::ZERO);
+        let rulings = [(*whole, own), (own, *whole)]
+            .map(|(one, other)| self.rule_on_payer(&[one, Payment { amount, ..other }]));
         if let Some(rule) = rulings.iter().find_map(|it| it.refusal()) {
             self.block.seen.push("exchange: refused, the payer's rule");
             return Err(told(refused_by(rule, PolicyRefused)));
@@ -38,20 +40,20 @@ impl Chain {
             .iter()
             .try_for_each(|it| self.check_approvals(signed, &it.applying))
             .map_err(told)?;
-        let [of_whole, of_leg] = rulings;
-        let dearer = if sum_of(&of_leg.fees) > sum_of(&of_whole.fees) { of_leg } else { of_whole };
-        self.block.seen.extend(dearer.fees.first().map(|_| "exchange: has a fee"));
-        self.charge(signed, &legs[..1], dearer, passed)
+        let [ruling, _] = rulings;
+        self.block.seen.extend(ruling.fees.first().map(|_| "exchange: has a fee"));
+        self.charge(signed, &legs[..1], ruling, passed)
     }
 
+    /// The amount of a last leg is not bounded, so it never counts as a refund.
     pub(in crate::model) fn check_payee_of_exchange(
         &mut self,
         payer: AccountId,
         last: &Payment,
     ) -> Result<Passed, Refused> {
-        let kind = if payer.is_user() { PaymentKind::Transfer } else { last.kind };
+        let kind = if payer.is_user() { PaymentKind::Transfer } else { PaymentKind::Payout };
         let mut passed = Passed::default();
-        for tested in [*last, Payment { kind, debit: payer, ..*last }] {
+        for tested in [by_accounts(last), Payment { kind, debit: payer, ..*last }] {
             passed = self
                 .check_payee(&tested, "exchange: refused, the payee's rule")
                 .map_err(|it| it.code)?;

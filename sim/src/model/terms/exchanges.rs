@@ -18,6 +18,8 @@ use crate::model::rules::TOTAL_MAX;
 
 /// A proxy takes part only while it can receive this much more.
 const PROXY_ROOM_MIN: u128 = 1 << 112;
+/// Most payments in transit to all chains together, once an exchange has joined them.
+const IN_TRANSIT_MAX: usize = 16_384;
 
 impl Chain {
     pub(super) fn exchange(
@@ -146,11 +148,9 @@ impl Chain {
         if let Some((_, line)) = short.first() {
             return self.tally(Err((FloatTooLow, line)));
         }
-        if peer.is_none_or(|peer| self.can_ask(peer, legs.len())) {
-            Ok(())
-        } else {
-            Err(LimitReached.into())
-        }
+        let in_transit = self.in_transit.values().flatten().count() + legs.len();
+        let has_room = |peer| self.can_ask(peer, legs.len()) && in_transit <= IN_TRANSIT_MAX;
+        if peer.is_none_or(has_room) { Ok(()) } else { Err(LimitReached.into()) }
     }
 
     fn check_headroom_of_legs(&mut self, whole: &Payment, legs: &[Payment]) -> Result<(), Refused> {
