@@ -6,6 +6,7 @@
 //! is imported; with `TRIBUTARY_TEST_FULL=1` all of them. Without that data the
 //! bundled sample is used, and the test counts as skipped.
 
+mod background;
 mod cluster;
 mod data;
 mod growth;
@@ -23,6 +24,8 @@ mod charter_room;
 mod commands;
 mod deploy;
 mod devices;
+mod exchange;
+mod exchange_readers;
 mod feed;
 mod http;
 mod import;

@@ -5,6 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use tributary_testing::needs;
 
+use crate::background::Background;
 use crate::cluster::{Cluster, program, scratch, shown, text};
 use crate::data::tests_folder;
 use crate::http::start_gateway;
@@ -12,6 +13,10 @@ use crate::readme::examples;
 
 /// Where the reader's gateway listens. That of the test takes a free port.
 const READERS_URL: &str = "http://127.0.0.1:8080";
+
+/// The other commands that keep a terminal, each with what it logs once it is ready.
+const SERVERS: [(&str, &str); 2] =
+    [("tributary dealer serve", "quoting as"), ("tributary messages listen", "Listening.")];
 
 /// A shell in `folder`, with the program under test first on its path.
 fn shell(folder: &Path, script: &str) -> Command {
@@ -85,10 +90,16 @@ pub fn follow_page(name: &str, folder: &Path) -> usize {
     let page =
         std::fs::read_to_string(tests_folder().join("../docs").join(name)).expect("the page");
     let mut gateway: Option<Gateway> = None;
-    let mut outputs_checked = 0;
+    let (mut servers, mut outputs_checked) = (Vec::new(), 0);
     for (command, on_page) in examples(page.split("```").skip(1).step_by(2)) {
         if command.starts_with("tributary api serve") {
             gateway = Some(Gateway::start(folder, &command));
+            continue;
+        }
+        if let Some((_, ready)) = SERVERS.iter().find(|it| command.starts_with(it.0)) {
+            let server = Background::start(shell(folder, &format!("exec {command}")));
+            server.logs(ready);
+            servers.push(server);
             continue;
         }
         let printed = if command.contains(READERS_URL) {
