@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{Semaphore, watch};
 use tributary_alerts::Inbox;
+use tributary_client::market::Market;
 use tributary_client::{AskError, Client, InstitutionId};
 use tributary_database::Database;
 use tributary_reports::InstitutionNames;
@@ -16,7 +17,7 @@ use crate::api_keys::ApiKeys;
 use crate::chain_watch::ChainWatch;
 use crate::event::Newest;
 use crate::join::Joiner;
-use crate::limits::HTTP2_REQUESTS_MAX;
+use crate::limits::{HTTP2_REQUESTS_MAX, WAIT_DEFAULT};
 use crate::names::Names;
 use crate::policies::watch::PolicyWatch;
 use crate::room::Room;
@@ -41,6 +42,7 @@ pub struct Api {
     pub(crate) chains: ChainWatch,
     pub(crate) has_schemes: AtomicBool,
     pub(crate) policies: PolicyWatch,
+    pub(crate) market: Market,
     /// As the registry had them when a message last named an unknown one.
     pub(crate) institutions: Mutex<InstitutionNames>,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
@@ -92,6 +94,7 @@ impl Api {
             chains: ChainWatch::default(),
             has_schemes: false.into(),
             policies: PolicyWatch::default(),
+            market: Market::new(&client.with_deadline(WAIT_DEFAULT)),
             institutions: Mutex::new(InstitutionNames(Vec::new())),
             webhooks: settings
                 .webhooks

@@ -62,6 +62,7 @@ codes! {
     PayeeNotMatched "payee_not_matched" 424 NotAccepted "the check of the payee has found no match";
     NotApproved "not_approved" 424 NotAccepted "the payee's institution has not approved the payment";
     NotDelivered "not_delivered" 424 NotAccepted "the message has not reached a program of its addressee";
+    NoQuote "no_quote" 424 NotAccepted "no dealer gives a quote for these currencies and this amount";
     Overloaded "overloaded" 429 NotAccepted "there is no room for it now";
     Unavailable "unavailable" 503 Unknown "the cluster cannot be used now";
     NoAnswer "no_answer" 504 Unknown "the cluster did not answer in time";

@@ -61,6 +61,7 @@ mod texts;
 mod catalogue;
 mod event;
 mod event_types;
+mod exchange;
 mod feed;
 mod feed_cursor;
 mod hold;

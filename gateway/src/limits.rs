@@ -61,6 +61,9 @@ pub const TEXT_CHARACTERS_MAX: usize = 255;
 pub const WAIT_DEFAULT: Duration = Duration::from_secs(10);
 pub const WAIT_MIN: Duration = Duration::from_secs(1);
 pub const WAIT_MAX: Duration = Duration::from_secs(60);
+/// How long an exchange is submitted again while its chain fetches a float, and the pause before each attempt.
+pub const FLOAT_WAIT_MAX: Duration = Duration::from_secs(5);
+pub const FLOAT_PAUSE: Duration = Duration::from_millis(200);
 /// A stopping gateway waits this long for requests under way.
 pub const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
 

@@ -5,7 +5,9 @@
 
 use serde::Serialize;
 use tributary_client::messages::{Message, PayeeCheck, PayeeQuestion, Reply};
-use tributary_client::{AccountClass, AccountId, ResolveError, wall_clock};
+use tributary_client::{
+    AccountClass, AccountId, AskError, AssetCode, Client, ResolveError, wall_clock,
+};
 use tributary_database::names::{ProfileKey, name_of_text};
 use tributary_screening::{Kind, Name, THRESHOLD_DEFAULT, score};
 use utoipa::ToSchema;
@@ -31,6 +33,10 @@ pub struct ShownPayeeCheck {
     /// After a match: whether the payee's institution approves each payment first. A payment with `to` asks it.
     #[serde(skip_serializing_if = "Option::is_none")]
     needs_approval: Option<bool>,
+    /// After a match, if the payee's institution tells it: the account's. A quote takes it as `receive_currency`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    currency: Option<AssetCode>,
     /// After a close match: the name that the payee's institution has.
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
@@ -41,12 +47,15 @@ pub struct ShownPayeeCheck {
 
 impl From<PayeeCheck> for ShownPayeeCheck {
     fn from(check: PayeeCheck) -> Self {
-        let (account, needs_approval, name, reason) = Default::default();
-        let bare = Self { result: check.result(), account, needs_approval, name, reason };
+        let (account, needs_approval, currency, name, reason) = Default::default();
+        let bare = Self { result: check.result(), account, needs_approval, currency, name, reason };
         match check {
-            PayeeCheck::Match { account, needs_approval } => {
-                Self { account: Some(account), needs_approval: Some(needs_approval), ..bare }
-            }
+            PayeeCheck::Match { account, needs_approval, currency } => Self {
+                account: Some(account),
+                needs_approval: Some(needs_approval),
+                currency,
+                ..bare
+            },
             PayeeCheck::CloseMatch { name } => Self { name: Some(name), ..bare },
             PayeeCheck::NoMatch => bare,
             PayeeCheck::NotPossible { reason } => Self { reason: Some(reason), ..bare },
@@ -104,7 +113,8 @@ async fn compare(
         };
         match found {
             Ok(account) if points == SAME_NAME => {
-                return Ok(PayeeCheck::Match { account, needs_approval });
+                let currency = currency_of(&api.client, account).await?;
+                return Ok(PayeeCheck::Match { account, needs_approval, currency });
             }
             Ok(_) if best == PayeeCheck::NoMatch => {
                 best = PayeeCheck::CloseMatch { name: known.clone() }
@@ -115,4 +125,13 @@ async fn compare(
         }
     }
     Ok(best)
+}
+
+async fn currency_of(client: &Client, account: AccountId) -> Result<Option<AssetCode>, AskError> {
+    let asset = match account.is_user() {
+        true => client.account(account).await?.map(|it| it.value.asset),
+        false => client.payable_merchant(account).await?.map(|it| it.asset),
+    };
+    let Some(asset) = asset else { return Ok(None) };
+    Ok(client.find_asset_by_id(asset).await?.map(|it| it.code))
 }

@@ -119,6 +119,10 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub leg_of: Option<PaymentId>,
+    /// For a leg of an exchange: the exchange. The payer or the payee of the leg is a dealer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub exchange_of: Option<PaymentId>,
     /// For a fee that a policy has taken: its payment or hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -220,6 +224,7 @@ impl Payment {
             refund_of: None,
             capture_of: None,
             leg_of: None,
+            exchange_of: None,
             fee_of: None,
             seized_by: None,
             fees: None,
@@ -239,6 +244,7 @@ impl Payment {
             Some(Link::RefundOf(id)) => shown.refund_of = Some(id),
             Some(Link::CaptureOf(id)) => shown.capture_of = Some(id),
             Some(Link::LegOf(id)) => shown.leg_of = Some(id),
+            Some(Link::ExchangeOf(id)) => shown.exchange_of = Some(id),
             Some(Link::FeeOf(id)) => shown.fee_of = Some(id),
             Some(Link::SeizedBy(id)) => shown.seized_by = Some(id),
             _ => {}

@@ -11,6 +11,7 @@ use tributary_client::{AskError, Epoch, OperationError, PaymentId};
 use utoipa::ToSchema;
 
 use crate::catalogue::{Code, ProblemType};
+use crate::exchange::Exchange;
 use crate::payees::ShownPayeeCheck;
 use crate::payment::OtherLeg;
 use crate::policies::Rule;
@@ -51,6 +52,10 @@ pub struct Document {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = "uuid")]
     pub first_id: Option<PaymentId>,
+    /// With `first_id`, if that is a paid or pending exchange between the same payer and payee.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub first_exchange: Option<Box<Exchange>>,
     /// For a refund that exceeds one leg of a split: the other legs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_legs: Option<Vec<OtherLeg>>,
@@ -101,6 +106,7 @@ impl Problem {
             id,
             url,
             first_id,
+            first_exchange: None,
             other_legs,
             restore,
             resume,

@@ -44,6 +44,7 @@ const METRICS: &[(&str, &str)] = &[
     ("tributary_gateway_open_alerts", "Alerts that are not closed."),
     ("tributary_gateway_alert_failures_total", "Attempts to fetch alerts that have failed."),
     ("tributary_gateway_payee_checks_total", "Other institutions' checks of payees, by result."),
+    ("tributary_gateway_quotes_total", "Requests for a quote that went to the dealers, by result."),
     (
         "tributary_gateway_iso20022_messages_total",
         "Messages from the institution's systems, by type.",

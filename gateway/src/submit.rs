@@ -7,10 +7,10 @@ use std::slice::from_ref;
 use std::sync::PoisonError;
 
 use futures_util::{StreamExt as _, stream};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tributary_client::{
-    Amount, AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request, ResultWithCause,
-    Submittable, Terms,
+    Amount, AssetCode, Client, DocumentFingerprint, Outcome, OutcomeCode, PaymentId, Purpose,
+    Request, ResultWithCause, Submittable, Terms,
 };
 use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
@@ -19,7 +19,7 @@ use crate::api::Api;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::Text;
-use crate::limits::{JOIN_ABOVE, READS_AT_ONCE_MAX};
+use crate::limits::{FLOAT_PAUSE, FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::routes::signers::PaymentSignatures;
@@ -138,7 +138,7 @@ impl Submission {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await
         } else {
-            Box::pin(client.submit_with_causes(from_ref(&self))).await.remove(0)
+            Box::pin(self.submit_alone(&client, deadline)).await
         };
         // The policy of a repeated payment may have been withdrawn since.
         let may_have_fees = api.policies.may_take_fees()
@@ -147,6 +147,21 @@ impl Submission {
         match self.simply_paid(&result).filter(|_| !may_have_fees) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
             None => Box::pin(self.finish(caller, result, deadline, may_have_fees)).await,
+        }
+    }
+
+    /// A chain that answers `float_too_low` asks for the float, so the same request can succeed a moment later.
+    async fn submit_alone(&self, client: &Client, deadline: Instant) -> ResultWithCause {
+        let (mut client, end) = (client.clone(), deadline.min(Instant::now() + FLOAT_WAIT_MAX));
+        loop {
+            let result = client.submit_with_causes(from_ref(self)).await.remove(0);
+            let code = result.as_ref().map_or_else(|it| it.code(), |it| Some(it.receipt.code));
+            if code != Some(OutcomeCode::FloatTooLow) || Instant::now() + FLOAT_PAUSE >= end {
+                return result;
+            }
+            sleep(FLOAT_PAUSE).await;
+            let left = deadline.saturating_duration_since(Instant::now());
+            client = client.with_deadline(left.max(WAIT_MIN));
         }
     }
 
@@ -222,9 +237,8 @@ struct Running<'a> {
 impl<'a> Running<'a> {
     fn begin(api: &'a Api, submission: &Submission) -> Result<Self, Problem> {
         let (payment, mut hasher) = (submission.payment(), blake3::Hasher::new());
-        hasher
-            .update(&payment.debit.get().to_le_bytes())
-            .update(&payment.credit.get().to_le_bytes());
+        let (payer, payee) = submission.request.terms().parties(payment);
+        hasher.update(&payer.get().to_le_bytes()).update(&payee.get().to_le_bytes());
         match &submission.identity.key {
             Some(key) => hasher.update(b"k").update(key.unquoted().as_bytes()),
             None => hasher.update(b"i").update(&payment.id.to_be_bytes()),

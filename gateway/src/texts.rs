@@ -3,6 +3,7 @@
 //! `writer` stores descriptions and metadata before their payments are sent. `references` keeps long
 //! references without a wait for the database. `read` adds both, and names, to what the API shows.
 
+mod legs;
 mod read;
 mod references;
 mod writer;

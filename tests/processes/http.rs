@@ -9,6 +9,7 @@ mod bft;
 mod clearing;
 mod database;
 mod events;
+mod exchange;
 mod faults;
 mod http2;
 mod index;

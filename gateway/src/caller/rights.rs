@@ -43,11 +43,11 @@ impl Caller {
         self.refunding_merchant().is_ok_and(|only| only.is_none_or(|it| it == merchant))
     }
 
-    /// Every submission passes here, whichever route has made it. The route checks the scope.
+    /// Every submission passes here, whichever route has made it. The route checks the scope. `currency` is that
+    /// of the request's record. Of an exchange, the first payer and its amount count.
     pub fn may_send(&self, request: &Request, currency: AssetCode) -> Result<(), Problem> {
-        let (payment, purpose) = (request.payment(), &request.terms().purpose);
-        let is_own_refund =
-            || matches!(purpose, Purpose::Refund(_)) && self.may_refund(payment.debit);
+        let (payment, purpose) = (request.sent(), &request.terms().purpose);
+        let is_own_refund = || purpose.refunded().is_some() && self.may_refund(payment.debit);
         if self.key().rights.merchant().is_some() && !is_own_refund() {
             return Err(not_its_merchant());
         }
@@ -55,6 +55,12 @@ impl Caller {
         if self.key().limits.is_empty() || matches!(purpose, Purpose::Void(_)) {
             return Ok(());
         }
+        let currency = match payment.asset == request.payment().asset {
+            true => Some(currency),
+            false => self.api.client.asset_by_id(payment.asset).map(|it| it.code),
+        };
+        let currency = currency
+            .ok_or_else(|| Code::UnknownCurrency.because("the payer's currency is unknown"))?;
         let legs = purpose.legs().iter().map(|leg| leg.amount.get());
         self.check_amount(
             Amount::new(legs.fold(payment.amount.get(), u128::saturating_add)),

@@ -2,7 +2,7 @@
 
 use futures_util::future::{join_all, try_join_all};
 use serde::Serialize;
-use tributary_client::{AccountId, Amount, AssetCode, PaymentId, Request};
+use tributary_client::{AccountId, Amount, AssetCode, LookupError, PaymentId, Request};
 use utoipa::ToSchema;
 
 use super::Annotation;
@@ -86,7 +86,10 @@ impl Caller {
             (self.client(), self.split(id, customer, Code::UnknownPayment).await?);
         let currency = self.currency(split.legs[0].asset).await?;
         let refunds = try_join_all(split.legs.iter().map(|leg| client.refund_of_leg(leg))).await;
-        let refunds = refunds.map_err(|error| unanswered(Code::NoAnswer, &error))?;
+        let refunds = refunds.map_err(|error| match error {
+            LookupError::IsExchange(_) => Code::UnknownPayment.because(error),
+            _ => unanswered(Code::NoAnswer, &error),
+        })?;
         let sum = refunds.iter().flatten().map(|it| it.payment().amount.get()).sum();
         self.check_amount(Amount::new(sum), currency)?;
         let pairs = split.legs.iter().zip(refunds);

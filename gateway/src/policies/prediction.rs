@@ -4,7 +4,8 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use tributary_client::compliance::{Restriction, RuleId, Ruling};
 use tributary_client::{
-    AccountId, Amount, AskError, Client, Hash, OutcomeCode, PublicKey, Request, Signers, wall_clock,
+    AccountId, Amount, AskError, Client, Hash, OutcomeCode, Payment, PaymentKind, PublicKey,
+    Request, Signers, wall_clock,
 };
 use utoipa::ToSchema;
 
@@ -44,6 +45,10 @@ pub struct Prediction {
 
 impl Prediction {
     pub async fn read(caller: &Caller, request: &Request) -> Result<Self, AskError> {
+        if let Some(terms) = request.terms().purpose.exchange() {
+            let dealer = terms.quotes[0].quote.takes.account;
+            return Box::pin(Self::of_exchange(caller, request.sent(), dealer)).await;
+        }
         let (payer, payee) = (request.payment().debit, request.payment().credit);
         let of_payer = ruling(caller, payer, request).await?;
         if caller.require(Scope::Read).is_err() {
@@ -62,6 +67,32 @@ impl Prediction {
             restriction: restrictions[0],
             is_payee_blocked: restrictions[1..].iter().any(|it| it.is_blocked),
         })
+    }
+
+    /// The payer is tested for the whole payment and for its leg with the first dealer, and pays the higher fees.
+    async fn of_exchange(
+        caller: &Caller,
+        sent: Payment,
+        dealer: AccountId,
+    ) -> Result<Self, AskError> {
+        let kind = PaymentKind::between(sent.debit, dealer);
+        let of_leg = Request::from(Payment { kind, credit: dealer, ..sent });
+        let of_leg = ruling(caller, sent.debit, &of_leg).await?;
+        let mut payer = ruling(caller, sent.debit, &sent.into()).await?;
+        if of_leg.fee_sum() > payer.fee_sum() {
+            payer.fees = of_leg.fees;
+        }
+        payer.refusal = payer.refusal.or(of_leg.refusal);
+        for approval in of_leg.approvals {
+            if payer.approvals.iter().all(|it| it.0 != approval.0) {
+                payer.approvals.push(approval);
+            }
+        }
+        let restriction = match caller.require(Scope::Read) {
+            Ok(()) => restriction(caller, sent.debit).await?,
+            Err(_) => Restriction::default(),
+        };
+        Ok(Self { payer, restriction, ..Self::default() })
     }
 
     /// A blocked account counts as frozen.

@@ -1,4 +1,4 @@
-//! `/v1/dry-runs`: checks the request for a payment, hold, split or refund, and moves nothing.
+//! `/v1/dry-runs`: checks the request for a payment, hold, split, refund or exchange, and moves nothing.
 
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use tributary_client::{
 };
 use utoipa::ToSchema;
 
+use super::exchanges::NewExchange;
 use super::holds::NewHold;
 use super::payments::{Headers, NewPayment};
 use super::refunds::NewRefund;
@@ -154,13 +155,30 @@ pub async fn dry_run_refund(
     check(&caller, &request.prepare(&caller, key).await?.0).await
 }
 
+/// Check an exchange without making it
+///
+/// It tells what the payer's money and policies say. It checks neither the quote nor the other accounts.
+#[utoipa::path(post, path = "/v1/dry-runs/exchanges", tag = "exchange", params(Headers), request_body = NewExchange, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted."),
+))]
+pub async fn dry_run_exchange(
+    caller: Caller,
+    _: Query<Nothing>,
+    key: KeyHeader,
+    body: JsonBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewExchange>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &Box::pin(request.prepare(&caller, key)).await?).await
+}
+
 pub(super) async fn check(
     caller: &Caller,
     submission: &Submission,
 ) -> Result<Json<DryRun>, Problem> {
     submission.check_rights(caller)?;
     let (client, request) = (caller.client(), submission.request());
-    let Payment { id, debit: payer, credit: payee, .. } = *submission.payment();
+    let Payment { id, debit: payer, credit: payee, .. } = request.sent();
     let prediction = Box::pin(Prediction::read(caller, request)).await?;
     let Verdict { is_covered, refusal, rule } = match caller.require(Scope::Read) {
         Ok(()) => Box::pin(verdict(caller, request, &prediction)).await?,
@@ -201,7 +219,8 @@ async fn verdict(
     prediction: &Prediction,
 ) -> Result<Verdict, AskError> {
     let (client, legs) = (caller.client(), request.legs().collect::<Vec<_>>());
-    let (payer, fees) = (request.payment().debit, prediction.fee_sum());
+    let (payer, fees) = (request.sent().debit, prediction.fee_sum());
+    let is_exchange = request.terms().purpose.exchange().is_some();
     let (mut has_amount, mut is_covered, mut has_keys) = (None, None, false);
     if payer.class() == AccountClass::User {
         let available = client.holds(payer, None).await?.map(|it| it.value.available);
@@ -213,13 +232,15 @@ async fn verdict(
     }
     let lacking =
         |has: Option<bool>| (has == Some(false)).then_some(OutcomeCode::InsufficientFunds);
-    let of_accounts = Box::pin(refusal_of_accounts(&client, &legs)).await?;
+    let of_accounts =
+        if is_exchange { None } else { Box::pin(refusal_of_accounts(&client, &legs)).await? };
     let early = of_accounts.or(prediction.refusal_by_order()).or(lacking(has_amount));
     let found = (early.map(|code| (code, None)))
         .or_else(|| prediction.refusal(&client, request, has_keys))
         .or(lacking(is_covered).map(|code| (code, None)));
-    if let Some((code, rule)) = found {
-        return Ok(Verdict { is_covered, refusal: Some(code), rule });
+    if found.is_some() || is_exchange {
+        let (refusal, rule) = found.unzip();
+        return Ok(Verdict { is_covered, refusal, rule: rule.flatten() });
     }
     let hurried = client.with_deadline(CHAIN_ANSWER_TIME_MAX.min(caller.wait));
     let refusal = match Box::pin(refusal_of_scheme(&hurried, &legs)).await {

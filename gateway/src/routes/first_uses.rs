@@ -3,6 +3,7 @@
 use axum::Json;
 use serde::{Deserialize, Serialize};
 use tributary_client::{AccountClass, AccountId, PaymentId};
+use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
@@ -73,6 +74,11 @@ pub async fn get_idempotency_key(
             "no request of this {payer} with this key has executed in the last 24 hours"
         ))
     })?;
+    // If a merchant pays an exchange, the leg with this id is paid by a dealer.
+    let first = match payer.is_merchant() && payee.is_user() {
+        true => if_known(caller.client().payment_at(payee, kept.id).await)?.flatten(),
+        false => None,
+    };
     Ok(Json(KeyUse {
         id: kept.id,
         status: kept.code.into(),
@@ -80,7 +86,7 @@ pub async fn get_idempotency_key(
         payer,
         payer_type,
         kept_until: iso(kept.until),
-        url: url_of(kept.id, payer),
+        url: url_of(kept.id, first.map_or(payer, |it| it.0.debit)),
     }))
 }
 

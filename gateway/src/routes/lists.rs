@@ -43,7 +43,7 @@ const COLUMNS: [&str; 12] = [
     "leg_of",
 ];
 /// They follow the texts, so that those keep their places.
-const LAST_COLUMNS: [&str; 2] = ["fee_of", "seized_by"];
+const LAST_COLUMNS: [&str; 3] = ["fee_of", "seized_by", "exchange_of"];
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -277,7 +277,7 @@ fn as_csv(payments: &[Payment]) -> Vec<u8> {
             let (reference, links) =
                 (csv_cell(&it.reference), (it.refund_of, it.capture_of, it.leg_of));
             let what = (it.id, &it.time, it.status, it.kind, it.payer, it.payee);
-            let last = (text_cells(it), it.fee_of, it.seized_by);
+            let last = (text_cells(it), it.fee_of, it.seized_by, it.exchange_of);
             writer.serialize((what, it.amount, it.currency, reference, links, last))?;
         }
         writer.flush()?;

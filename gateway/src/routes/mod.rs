@@ -4,9 +4,11 @@ mod payments;
 
 mod batches;
 mod dry_runs;
+mod exchanges;
 mod holds;
 mod iso20022;
 mod payees;
+mod quotes;
 mod refunds;
 pub mod signers;
 mod splits;
@@ -80,6 +82,11 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(holds::get_hold))
         .routes(routes!(holds::capture_hold))
         .routes(routes!(holds::void_hold))
+        .routes(routes!(quotes::list_rates))
+        .routes(routes!(quotes::create_quote))
+        .routes(routes!(exchanges::create_exchange))
+        .routes(routes!(dry_runs::dry_run_exchange))
+        .routes(routes!(exchanges::get_exchange))
         .merge(withdrawals::described())
         .merge(customers::described())
         .routes(routes!(signers::get_signers, signers::change_signers))

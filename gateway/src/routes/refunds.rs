@@ -10,6 +10,7 @@ use tributary_database::texts::{Description, Metadata};
 use tributary_types::Signature;
 use utoipa::ToSchema;
 
+use super::exchanges::refund_needs_quote;
 use super::payments::{Headers, reference};
 use super::signers::PaymentSignatures;
 use crate::accounts::Account;
@@ -142,7 +143,13 @@ impl NewRefund {
     ) -> Result<(Submission, Refundable), Problem> {
         let merchant = caller.refunding_merchant()?;
         let identity = Identity::new(self.id, key.clone())?;
-        let found = self.find(caller, merchant).await?;
+        let found = match self.find(caller, merchant).await {
+            Err(problem) if problem.is(Code::UnknownPayment) => {
+                let of_exchange = refund_needs_quote(caller, self.payment, merchant).await;
+                return Err(of_exchange.map_or(problem, |it| it.at("payment")));
+            }
+            found => found?,
+        };
         if let Some(given) = self.currency {
             check_currency(caller, given, found.payment.asset).await?;
         }

@@ -4,8 +4,8 @@ use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, Amount, AssetCode, DocumentFingerprint, Leg, Link, OutcomeCode, PaymentDraft,
-    PaymentId, Request, SPLIT_LEGS_MAX,
+    AccountId, Amount, AssetCode, DocumentFingerprint, Leg, Link, LookupError, OutcomeCode,
+    PaymentDraft, PaymentId, Request, SPLIT_LEGS_MAX,
 };
 use tributary_database::texts::{Description, Metadata};
 use tributary_reports::times::iso;
@@ -229,6 +229,10 @@ impl Caller {
         if_unknown: Code,
     ) -> Result<tributary_client::Split, Problem> {
         match self.client().find_split(id, customer).await {
+            // Only the last leg of an exchange is a payment that a merchant pays.
+            Ok(split) if split.legs[0].debit.is_merchant() => Err(if_unknown
+                .because(LookupError::IsExchange(id))
+                .and(format!("read it at /v1/exchanges/{id}"))),
             Ok(split) => Ok(split),
             Err(error) => Err(lookup_problem(self, if_unknown, error, customer).await),
         }

@@ -11,6 +11,7 @@ use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
+use super::exchanges::amount_refunded;
 use super::holds::with_state;
 use super::refunds::lookup_problem;
 use crate::accounts::Account;
@@ -103,6 +104,13 @@ pub async fn get_payment(
         };
     } else if may_be_void(at.receipt.code) {
         shown.void_of = client.voided_holds(at.chain, &[at.position]).await?.pop().flatten();
+    } else if at.receipt.exchange_step().is_some() {
+        // The refunds of an exchange count against its last leg.
+        if (payment.kind, payment.debit.is_merchant()) == (PaymentKind::Payment, true)
+            && let Some(proof) = Box::pin(client.exchange_of(at.chain, &payment)).await?
+        {
+            shown.amount_refunded = amount_refunded(&caller, &proof).await?;
+        }
     } else if at.receipt.code.is_committed()
         && (payment.kind == PaymentKind::Payment || client.reads_returns_of(&payment))
     {
@@ -155,7 +163,7 @@ pub async fn list_refunds(
     Ok(Json(RefundList { data, is_cut: related.is_cut, index: coverage.into() }))
 }
 
-async fn find(
+pub(super) async fn find(
     caller: &Caller,
     id: PaymentId,
     payer: Option<AccountId>,

@@ -150,7 +150,7 @@ impl Submission {
         };
         let mut problem = match caller.require(Scope::Read) {
             Ok(()) => self.problem(error),
-            Err(_) => self.problem(error.without_balance(self.payment().debit)),
+            Err(_) => self.problem(error.without_balance(self.request.sent().debit)),
         };
         if let Some((id, Outcome { chain, receipt, .. })) = decided
             && matches!(receipt.code, PolicyRefused | ApprovalMissing | CreditAccountFrozen)
@@ -244,11 +244,12 @@ impl Submission {
 
     /// With a key, the id of this submission tells nothing about an earlier one.
     pub(super) fn with_url(&self, mut problem: Problem) -> Problem {
-        let tributary_client::Payment { id, debit, credit, .. } = *self.payment();
+        let tributary_client::Payment { id, debit, .. } = *self.payment();
         problem.0.url = Some(match (&self.identity.key, self.purpose()) {
             (Some(Text(key)), _) => {
                 let key: String = form_urlencoded::byte_serialize(key.as_bytes()).collect();
-                format!("/v1/idempotency-keys?key={key}&payer={debit}&payee={credit}")
+                let (payer, payee) = self.request.terms().parties(self.payment());
+                format!("/v1/idempotency-keys?key={key}&payer={payer}&payee={payee}")
             }
             (None, Purpose::Void(hold)) => {
                 format!("/v1/holds/{hold}?customer={debit}")

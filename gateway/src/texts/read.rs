@@ -11,6 +11,7 @@ use tributary_reports::texts::{READ_TIME_MAX, read_within};
 use tributary_reports::times::parse_time;
 use tributary_types::millis;
 
+use super::legs::use_submitted;
 use crate::api::Api;
 use crate::caller::Caller;
 use crate::payment::Payment;
@@ -39,7 +40,10 @@ impl Api {
                 return;
             }
             let accounts: Vec<_> = payments.iter().flat_map(|it| [it.payer, it.payee]).collect();
-            let subjects: Vec<_> = payments.iter().map(|it| it.subject()).collect();
+            let mut subjects: Vec<_> = payments.iter().map(|it| it.subject()).collect();
+            let exchanges = payments.iter().map(|it| it.exchange_of.filter(|id| *id != it.id));
+            let legs = exchanges.enumerate().filter_map(|(at, id)| Some((at, id?))).collect();
+            let unread = use_submitted(&self.client, &mut subjects, legs).await;
             let times: Vec<_> = payments.iter().map(|it| time_of(it)).collect();
             let ((mut all, late), names) = tokio::join!(
                 self.texts_when_stored(&subjects, &times, wait),
@@ -50,7 +54,8 @@ impl Api {
             for (at, (payment, texts)) in payments.into_iter().zip(all).enumerate() {
                 payment.seized_by.take_if(|_| viewer.is_some());
                 payment.has_database_failed = texts.is_missing || names.is_err();
-                let is_missing = payment.has_database_failed || late.binary_search(&at).is_ok();
+                let is_missing = payment.has_database_failed
+                    || [&late, &unread].iter().any(|it| it.binary_search(&at).is_ok());
                 payment.set_texts(Texts { is_missing, ..texts });
                 (payment.payer_details, payment.payee_details) =
                     (name(payment.payer), name(payment.payee));

@@ -92,7 +92,7 @@ fn only_a_matching_name_is_paid_and_checks_list_no_customers() {
 
 fn each_name_gets_its_answer(alpha: &Bank, bob: &str, shop: &str) {
     check(alpha, "bob*bravo", "MILLER, roberta")
-        .is(200, &json!({"result": "match", "account": bob}));
+        .is(200, &json!({"result": "match", "account": bob, "currency": "GBP"}));
     check(alpha, "shop*bravo", "Muller & Co").is(200, &json!({"result": "match", "account": shop}));
     let close = json!({"result": "close_match", "name": "Roberta Miller"});
     assert_eq!(check(alpha, "bob*bravo", "Robert Miller").json, close);

@@ -173,7 +173,10 @@ fn fees_show_once(api: &Api) -> String {
         assert_eq!(api.get(&format!("/v1/{list}")).text.matches("\"fee_of\"").count(), 5, "{list}");
     }
     let csv = api.get("/v1/payments?customer=ann&format=csv").text;
-    assert!(csv.contains(",fee_of,seized_by\n") && csv.contains(&format!(",{paid},\n")), "{csv}");
+    assert!(
+        csv.contains(",fee_of,seized_by,exchange_of\n") && csv.contains(&format!(",{paid},,\n")),
+        "{csv}"
+    );
     paid
 }
 
