@@ -487,6 +487,22 @@ tests:
         exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'tributary_gateway_iso20022_open_orders{instance="ill"}', values: "200x16"}
+      - {series: 'tributary_gateway_iso20022_open_orders{instance="well"}', values: "1x10 200x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryIso20022OrdersWait",alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_iso20022_inbox_messages{instance="ill"}', values: "2000x16"}
+      - {series: 'tributary_gateway_iso20022_inbox_messages{instance="well"}', values: "1x10 2000x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryIso20022InboxFills",alertstate="firing"})
+        eval_time: 16m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'tributary_gateway_waiting_references_bytes{instance="ill"}', values: "300000000x2"}
       - {series: 'tributary_gateway_waiting_references_bytes{instance="well"}', values: "1x1 300000000"}
     promql_expr_test:

@@ -368,6 +368,22 @@ groups:
         annotations:
           summary: "The index of {{ $labels.instance }} is behind the ledger."
           description: "Lists lack the newest payments. See `tributary index status`, and check the database's disk."
+      - alert: TributaryIso20022OrdersWait
+        expr: >-
+          tributary_gateway_iso20022_open_orders > 100
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Many orders of ISO 20022 stay open at {{ $labels.instance }}."
+          description: "Repeat one: its pacs.002 says why it is pending. The gateway of a payee's bank may be down."
+      - alert: TributaryIso20022InboxFills
+        expr: >-
+          tributary_gateway_iso20022_inbox_messages > 1000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Many messages of ISO 20022 wait in the inbox of {{ $labels.instance }}."
+          description: "Check the system that takes them. Beyond 10,000 of one sender, its further ones are held back."
       - alert: TributaryReferencesWait
         expr: >-
           tributary_gateway_waiting_references_bytes > 268435456

@@ -22,10 +22,11 @@ pub async fn recall(caller: &Caller, document: &Document) -> Result<String, Prob
         return answer(RecallStatus::NoSuchTransfer);
     };
     let mut order = StoredOrder::of(row)?;
-    if order.in_ledger(&client).await?.is_none() {
+    let known = order.in_ledger(&client).await?;
+    if known.is_none() {
         order.decide(api, Err(Rejection::new("DS02", "its bank has recalled it"))).await?;
     }
-    let status = order.advance(api, &client).await;
+    let status = order.advance_from(api, &client, known).await;
     match (&status, order.content.plan) {
         (Status::Paid(_), Some(plan)) => {
             // The transfer's own message must arrive first.

@@ -9,7 +9,7 @@ use tributary_reports::iso20022::{
 use tributary_reports::times::{DAY_MS, iso};
 use tributary_types::millis;
 
-use super::orders::{Content, Plan, StoredOrder, to_give_back};
+use super::orders::{Content, Plan, StoredOrder, no_transfer};
 use super::{AGE_MS_MAX, arrival, hash_of, institution_of};
 use crate::accounts::Account;
 use crate::api_keys::Scope;
@@ -192,6 +192,10 @@ async fn parties_of_return(caller: &Caller, arrived: &InboxRow) -> Result<Partie
     }
     let damaged = || Error::Damaged(format!("the message {} has no payment", arrived.id));
     let (id, payer) = arrived.payment.zip(arrived.payer).ok_or_else(damaged)?;
-    let returned = Some(to_give_back(&client, id, (payer, account)).await?.payment);
+    // Only the payment of the return needs the proof.
+    let found = client.payment_at(payer, id).await?.filter(|(it, at)| {
+        (it.debit, it.credit) == (payer, account) && at.receipt.code.is_committed()
+    });
+    let returned = Some(found.ok_or_else(|| no_transfer(id))?.0);
     Ok(Parties { account, peer: arrived.sender, returned })
 }

@@ -83,8 +83,18 @@ impl StoredOrder {
 
     /// Whatever fails leaves it pending. A rejection is stored first, because a restore of the ledger can lose it.
     pub async fn advance(&mut self, api: &Api, client: &Client) -> Status {
+        self.advance_from(api, client, None).await
+    }
+
+    /// `known` is what [`Self::in_ledger`] has just found. Without it the ledger is asked.
+    pub async fn advance_from(
+        &mut self,
+        api: &Api,
+        client: &Client,
+        known: Option<Status>,
+    ) -> Status {
         let advanced = async {
-            let status = Box::pin(self.pay(api, client)).await?;
+            let status = Box::pin(self.pay(api, client, known)).await?;
             if let (Status::Rejected(rejection), None) = (&status, &self.row.rejection) {
                 api.database.reject_iso_order(&self.row.id, &rejection.to_json()).await?;
             }
@@ -156,8 +166,14 @@ impl StoredOrder {
         Ok(())
     }
 
-    async fn pay(&mut self, api: &Api, client: &Client) -> Result<Status, Problem> {
-        if let Some(status) = self.in_ledger(client).await? {
+    async fn pay(
+        &mut self,
+        api: &Api,
+        client: &Client,
+        known: Option<Status>,
+    ) -> Result<Status, Problem> {
+        let known = if known.is_some() { known } else { self.in_ledger(client).await? };
+        if let Some(status) = known {
             // Another gateway may have decided and paid since the row was read.
             if self.row.payee.is_none() {
                 self.row =
@@ -223,7 +239,7 @@ impl StoredOrder {
             .check_payee(plan.peer, &question)
             .await
         {
-            PayeeCheck::Match { account, needs_approval }
+            PayeeCheck::Match { account, needs_approval, .. }
                 if is_called(account, plan.peer, &question.account) =>
             {
                 (account, needs_approval)
@@ -315,7 +331,7 @@ impl StoredOrder {
 }
 
 /// The committed payment or transfer with this id between these two accounts.
-pub async fn to_give_back(
+async fn to_give_back(
     client: &Client,
     id: PaymentId,
     (payer, payee): (AccountId, AccountId),
@@ -328,8 +344,10 @@ pub async fn to_give_back(
     match found {
         Ok(it) if (it.payment.debit, it.payment.credit) == (payer, payee) => Ok(it),
         Err(LookupError::Ask(error)) => Err(error.into()),
-        _ => {
-            Err(Code::UnknownPayment.because(format!("the ledger does not have the transfer {id}")))
-        }
+        _ => Err(no_transfer(id)),
     }
+}
+
+pub fn no_transfer(id: PaymentId) -> Problem {
+    Code::UnknownPayment.because(format!("the ledger does not have the transfer {id}"))
 }

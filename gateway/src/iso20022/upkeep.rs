@@ -26,6 +26,8 @@ const COUNTED_MAX: u32 = 100_000;
 pub async fn run(api: Arc<Api>) {
     if api.iso20022.is_some() {
         tokio::join!(work(&api), count_and_remove(&api));
+    } else {
+        report_backlog([0, 0]);
     }
 }
 
@@ -84,9 +86,7 @@ async fn advance(api: &Api, row: OrderRow) -> Result<(), Problem> {
 async fn count_and_remove(api: &Api) {
     loop {
         let tidied = async {
-            let [orders, messages] = api.database.open_iso_rows(COUNTED_MAX).await?;
-            metrics::gauge!("tributary_gateway_iso20022_open_orders").set(orders);
-            metrics::gauge!("tributary_gateway_iso20022_inbox_messages").set(messages);
+            report_backlog(api.database.open_iso_rows(COUNTED_MAX).await?);
             // One machine with a wrong clock must not free the UETRs.
             let before = api.database.now().await?.min(wall_clock()).minus_ms(KEPT_MS);
             while api.database.remove_iso_rows(before).await? {}
@@ -97,4 +97,9 @@ async fn count_and_remove(api: &Api) {
         }
         sleep(COUNT_INTERVAL).await;
     }
+}
+
+fn report_backlog([orders, messages]: [u32; 2]) {
+    metrics::gauge!("tributary_gateway_iso20022_open_orders").set(orders);
+    metrics::gauge!("tributary_gateway_iso20022_inbox_messages").set(messages);
 }
