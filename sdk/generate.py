@@ -14,7 +14,7 @@ AMOUNTS = (
     "received", "refunded", "refunded_before", "released", "remaining",
     "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed",
     "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark",
-    "float_target", "limit_amount",
+    "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max",
 )  # fmt: skip
 HEAD = "Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit."
 PYTHON = {

@@ -6,6 +6,7 @@ import { createServer, type IncomingHttpHeaders, type ServerResponse } from "nod
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import * as sdk from "tributary-api";
 
@@ -368,4 +369,26 @@ test("each request of a compliance officer reaches its queue", async () => {
   await assert.rejects(api.decideScreeningHit(hit, { state: "dismissed", reason: "another person" }), /no hit/);
   await assert.rejects(api.getAlert(alert), /no alert/);
   await assert.rejects(api.closeAlert(alert, { reason: "a mule", block: true }), /no alert/);
+});
+
+test("a key pays one quote, and a lack of float is not repeated", { timeout: 240_000 }, async () => {
+  const { name, has } = await market("ts-fx");
+  const shop = (await api.createMerchant({ name: "ts-fx-eur", currency: "EUR" })).id;
+  while (!(await api.rates({ from: "GBP" })).data.length) await sleep(100);
+  const asked = { payer: name, payee: shop, receive_amount: 2_000n };
+  const { quote, send_amount } = await api.quote(asked);
+  assert.equal((await api.dryRunExchange("a", { quote })).is_covered, true);
+  const { id, legs } = await api.exchange("a", { quote });
+  assert.deepEqual([send_amount, ...legs.map((it) => it.amount)], [1_607n, 1_607n, 2_000n]);
+  await assert.rejects(
+    api.exchange("a", { quote: (await api.quote(asked)).quote }),
+    (error) => error instanceof sdk.NotAcceptedError && error.problem?.first_exchange?.id === id,
+  );
+  assert.equal((await api.getExchange(id)).amount_refunded, 0n);
+  await has(8_393n);
+
+  // Nothing has given this merchant money.
+  const poor = (await api.createMerchant({ name: "ts-fx-poor", currency: "EUR" })).id;
+  const payout = await api.quote({ payer: poor, payee: name, send_amount: 100n });
+  await assert.rejects(api.exchange("b", { quote: payout.quote }), { name: "NotAcceptedError", code: "float_too_low" });
 });

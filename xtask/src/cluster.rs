@@ -1,4 +1,4 @@
-//! A small cluster and its gateway, for the tasks that need real ones.
+//! A small cluster, its gateway and a dealer, for the tasks that need real ones.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -13,11 +13,11 @@ use crate::command::{self, program};
 const GATEWAY_WAIT: Duration = Duration::from_secs(60);
 const SERVE: &str = "api serve --listen 127.0.0.1:0 --allow-webhooks 127.0.0.0/8";
 
-/// It is stopped, with its gateway, when it is dropped.
+/// It is stopped, with its gateway and dealer, when it is dropped.
 pub struct Cluster {
     tributary: PathBuf,
     folder: PathBuf,
-    gateway: Option<Child>,
+    services: Vec<Child>,
 }
 
 pub struct Gateway {
@@ -29,7 +29,8 @@ pub struct Gateway {
 
 impl Cluster {
     pub fn up(tributary: &Path, folder: &Path) -> Result<Self> {
-        let cluster = Self { tributary: tributary.into(), folder: folder.into(), gateway: None };
+        let cluster =
+            Self { tributary: tributary.into(), folder: folder.into(), services: Vec::new() };
         let mut up = cluster.command(&[], "cluster up --chains 2 --replicas 1 --relays 1 --dir");
         command::read(up.arg(folder))?;
         Ok(cluster)
@@ -45,7 +46,8 @@ impl Cluster {
         let log = self.folder.join("gateway.log");
         let started =
             self.command(under, SERVE).args(options).stderr(File::create(&log)?).spawn()?;
-        let gateway = self.gateway.insert(started);
+        self.services.push(started);
+        let gateway = self.services.last_mut().expect("one was just added");
         let deadline = Instant::now() + GATEWAY_WAIT;
         loop {
             let text = fs::read_to_string(&log)?;
@@ -57,6 +59,26 @@ impl Cluster {
             ensure!(is_starting, "the gateway does not start:\n{text}");
             thread::park_timeout(Duration::from_millis(50));
         }
+    }
+
+    /// It changes pounds and euros at 0.80 GBP for a euro, less 0.4 %. It has prices a moment later.
+    pub fn start_dealer(&mut self) -> Result<()> {
+        for words in [
+            "merchants open fx-gbp --currency GBP --float 100.00",
+            "merchants open fx-eur --currency EUR --float 100.00",
+            "pay issuer fx-gbp 1000.00",
+            "pay issuer fx-eur 1000.00",
+            "dealer allow",
+            "dealer register fx-gbp fx-eur",
+        ] {
+            command::read(&mut self.command(&[], words))?;
+        }
+        let (rates, log) = (self.folder.join("rates.csv"), self.folder.join("dealer.log"));
+        fs::write(&rates, "Date,GBP\n2026-01-02,0.80\n")?;
+        let mut serve =
+            self.command(&[], "dealer serve --spread 0.4% --quote-time 30m --any-age --rates");
+        self.services.push(serve.arg(rates).stderr(File::create(log)?).spawn()?);
+        Ok(())
     }
 
     pub fn command(&self, under: &[&str], words: &str) -> Command {
@@ -75,10 +97,10 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        if let Some(gateway) = &mut self.gateway
-            && let Err(error) = gateway.kill().and_then(|()| gateway.wait())
-        {
-            eprintln!("cannot stop the gateway: {error}");
+        for service in &mut self.services {
+            if let Err(error) = service.kill().and_then(|()| service.wait()) {
+                eprintln!("cannot stop the process {}: {error}", service.id());
+            }
         }
         if let Err(error) = command::read(&mut self.command(&[], "cluster down")) {
             eprintln!("cannot stop the cluster: {error:#}");

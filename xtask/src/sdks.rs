@@ -66,6 +66,7 @@ fn test(scratch: &Scratch, tributary: &Path, tally: &mut Tally) -> Result<()> {
     for asset in ["CHF --agent 1", "NOK --agent 1", "SEK --issuer 1 --supply 10.00"] {
         command::read(&mut cluster.command(&[], &format!("assets add {asset}")))?;
     }
+    cluster.start_dealer()?;
     let Gateway { url, key, .. } = cluster.start_gateway(&[], &["--payee-checks"])?;
     let mut test = |runner, command: &mut Command| {
         command.env("SHARED_DATA", command::root().join("../shared/data"));

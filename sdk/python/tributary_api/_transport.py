@@ -9,13 +9,16 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from .errors import PendingError, UnknownError, error_of
-from .models import AMOUNTS, Payment, Problem, Route
+from .models import AMOUNTS, Exchange, Payment, Problem, Route
 
 # A stream has a heartbeat every ten seconds.
 SILENCE_SECONDS_MAX = 30.0
 PAUSE_SECONDS_MAX = 2.0
 RECONNECT_SECONDS = 1.0
 PROBLEM_TYPE = "application/problem+json"
+# The gateway has already waited for headroom or a float. More cover can take hours, and a dealer's
+# trouble needs a new quote.
+NOT_REPEATED = ("no_headroom", "float_too_low", "dealer_unavailable")
 
 Parse = Callable[[bytes], Any]
 
@@ -59,8 +62,7 @@ def target(route: Route, name: str = "", query: Mapping[str, object] | None = No
 
 
 def is_undecided(status: int, problem: Problem | None) -> bool:
-    # The gateway has already waited for headroom. More cover can take hours.
-    if problem and problem["code"] == "no_headroom":
+    if problem and problem["code"] in NOT_REPEATED:
         return False
     return status in (409, 429) or status >= 500
 
@@ -83,6 +85,12 @@ def moved(payment: Payment) -> Payment:
     if payment["status"] == "pending":
         raise PendingError(payment)
     return payment
+
+
+def exchanged(exchange: Exchange) -> Exchange:
+    """All legs have the status of their exchange."""
+    moved(exchange["legs"][0])
+    return exchange
 
 
 class Attempts:

@@ -7,7 +7,7 @@ from uuid import uuid4
 from . import models as m
 from ._batch import Batch
 from ._calls import Calls
-from ._transport import checked_key, moved, target
+from ._transport import checked_key, exchanged, moved, target
 from .errors import TributaryError
 
 
@@ -62,6 +62,25 @@ class Client(Calls):
 
     def dry_run_refund(self, key: str, refund: m.NewRefund) -> m.DryRun:
         return self._dry_run("POST /v1/dry-runs/refunds", key, refund)
+
+    def rates(self, query: m.ListRatesQuery | None = None) -> m.RateList:
+        """What dealers publish. Only a quote binds them."""
+        return cast(m.RateList, self._send(target("GET /v1/rates", query=query)))
+
+    def quote(self, quote: m.NewQuote) -> m.Quote:
+        """Moves and reserves nothing. Pay it with `exchange` before it `expires`."""
+        return cast(m.Quote, self._send(target("POST /v1/quotes"), quote))
+
+    def exchange(self, key: str, exchange: m.NewExchange) -> m.Exchange:
+        """Keep the key for a new quote. If an earlier one has paid, the code is `key_reused`."""
+        return exchanged(self._send(target("POST /v1/exchanges"), exchange, checked_key(key)))
+
+    def dry_run_exchange(self, key: str, exchange: m.NewExchange) -> m.DryRun:
+        return self._dry_run("POST /v1/dry-runs/exchanges", key, exchange)
+
+    def get_exchange(self, leg_id: str, query: m.GetExchangeQuery | None = None) -> m.Exchange:
+        """By its id or that of any leg. It also returns a pending exchange: read `status`."""
+        return cast(m.Exchange, self._send(target("GET /v1/exchanges/{id}", leg_id, query)))
 
     def send_message(self, message: m.NewMessage) -> m.RepliedMessage:
         """The reply can be a refusal. Without an `id`, the message gets a new one."""

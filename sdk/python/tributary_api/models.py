@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount"])
+AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max"])
 
 AccountTexts = TypedDict("AccountTexts", {
     "description": NotRequired['str | None'],
@@ -202,6 +202,11 @@ CustomerUpdate = TypedDict("CustomerUpdate", {
     "metadata": NotRequired['dict[str, str] | None'],
 })
 
+Dealer = TypedDict("Dealer", {
+    "institution": 'int',
+    "key": 'str',
+})
+
 Decision = TypedDict("Decision", {
     "by": 'str',
     "reason": 'str',
@@ -277,6 +282,26 @@ EventList = TypedDict("EventList", {
     "has_more": 'bool',
     "index": NotRequired['IndexCoverage'],
     "next": 'str',
+})
+
+Exchange = TypedDict("Exchange", {
+    "payee": 'str',
+    "payee_type": 'AccountType',
+    "payer": 'str',
+    "payer_type": 'AccountType',
+    "rate": 'str',
+    "receive_amount": 'int',
+    "receive_currency": 'str',
+    "send_amount": 'int',
+    "send_currency": 'str',
+    "amount_refunded": NotRequired['int | None'],
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
+    "id": 'str',
+    "legs": 'list[Payment]',
+    "replayed": NotRequired['bool | None'],
+    "status": 'Status',
+    "url": NotRequired['str | None'],
 })
 
 Fee = TypedDict("Fee", {
@@ -526,6 +551,21 @@ NewDocument = TypedDict("NewDocument", {
     "subject": 'str',
 })
 
+NewExchange = TypedDict("NewExchange", {
+    "approval": NotRequired['PaymentSignatures | None'],
+    "description": NotRequired['str | None'],
+    "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
+    "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "owner_signature": NotRequired['str | None'],
+    "quote": 'str',
+    "reference": NotRequired['str | None'],
+    "refund_of": NotRequired['str | None'],
+    "refunded_before": NotRequired['int | None'],
+})
+
 NewHitDecision = TypedDict("NewHitDecision", {
     "reason": 'str',
     "state": 'str',
@@ -636,6 +676,18 @@ NewPolicyRelease = TypedDict("NewPolicyRelease", {
 NewPolicyVersion = TypedDict("NewPolicyVersion", {
     "name": 'str',
     "text": 'str',
+})
+
+NewQuote = TypedDict("NewQuote", {
+    "payee": NotRequired['str | None'],
+    "payee_type": NotRequired['AccountType | None'],
+    "payer": NotRequired['str | None'],
+    "payer_type": NotRequired['AccountType | None'],
+    "receive_amount": NotRequired['int | None'],
+    "receive_currency": NotRequired['str | None'],
+    "refund_of": NotRequired['str | None'],
+    "send_amount": NotRequired['int | None'],
+    "send_currency": NotRequired['str | None'],
 })
 
 NewRefund = TypedDict("NewRefund", {
@@ -781,6 +833,7 @@ PartyDetails = TypedDict("PartyDetails", {
 
 PayeeCheck = TypedDict("PayeeCheck", {
     "account": NotRequired['str | None'],
+    "currency": NotRequired['str | None'],
     "name": NotRequired['str | None'],
     "needs_approval": NotRequired['bool | None'],
     "reason": NotRequired['str | None'],
@@ -795,6 +848,7 @@ Payment = TypedDict("Payment", {
     "code": 'str',
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "exchange_of": NotRequired['str | None'],
     "fee_of": NotRequired['str | None'],
     "fees": NotRequired['list[Fee] | None'],
     "fees_missing": NotRequired['bool | None'],
@@ -923,6 +977,14 @@ PositionList = TypedDict("PositionList", {
     "data": 'list[Position]',
 })
 
+Price = TypedDict("Price", {
+    "dealer": 'Dealer',
+    "from": 'str',
+    "rate": 'str',
+    "receive_max": 'int',
+    "to": 'str',
+})
+
 Problem = TypedDict("Problem", {
     "code": 'str',
     "outcome": 'Outcome',
@@ -930,6 +992,7 @@ Problem = TypedDict("Problem", {
     "title": 'str',
     "detail": 'str',
     "field": NotRequired['str | None'],
+    "first_exchange": NotRequired['Exchange'],
     "first_id": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "mistakes": NotRequired['list[Mistake] | None'],
@@ -955,6 +1018,36 @@ ProblemType = TypedDict("ProblemType", {
 
 ProofFile = TypedDict("ProofFile", {
     "outcome": 'dict[str, Any]',
+})
+
+Quote = TypedDict("Quote", {
+    "payee": 'str',
+    "payee_type": 'AccountType',
+    "payer": 'str',
+    "payer_type": 'AccountType',
+    "rate": 'str',
+    "receive_amount": 'int',
+    "receive_currency": 'str',
+    "send_amount": 'int',
+    "send_currency": 'str',
+    "expires": 'str',
+    "path": 'list[QuoteStep]',
+    "quote": 'str',
+    "refund_of": NotRequired['str | None'],
+    "refunded_before": NotRequired['int | None'],
+})
+
+QuoteStep = TypedDict("QuoteStep", {
+    "institution": 'int',
+    "receive_amount": 'int',
+    "receive_currency": 'str',
+    "send_amount": 'int',
+    "send_currency": 'str',
+})
+
+RateList = TypedDict("RateList", {
+    "data": 'list[Price]',
+    "silent": 'list[SilentDealer]',
 })
 
 RecordEntry = TypedDict("RecordEntry", {
@@ -1075,6 +1168,11 @@ SignersAction: TypeAlias = 'Literal["set", "request_reset", "complete_reset", "w
 
 SignersDryRun = TypedDict("SignersDryRun", {
     "signing_hash": 'str',
+})
+
+SilentDealer = TypedDict("SilentDealer", {
+    "dealer": 'Dealer',
+    "reason": 'str',
 })
 
 Split = TypedDict("Split", {
@@ -1256,6 +1354,10 @@ ListEventsQuery = TypedDict("ListEventsQuery", {
     "types": NotRequired['str'],
 })
 
+GetExchangeQuery = TypedDict("GetExchangeQuery", {
+    "customer": NotRequired['str'],
+})
+
 GetHeadroomQuery = TypedDict("GetHeadroomQuery", {
     "currency": 'str',
     "member": NotRequired['str'],
@@ -1374,6 +1476,11 @@ ListPositionsQuery = TypedDict("ListPositionsQuery", {
     "currency": NotRequired['str'],
 })
 
+ListRatesQuery = TypedDict("ListRatesQuery", {
+    "from": NotRequired['str'],
+    "to": NotRequired['str'],
+})
+
 ListRecordsQuery = TypedDict("ListRecordsQuery", {
     "limit": NotRequired['int'],
     "cursor": NotRequired['int'],
@@ -1429,4 +1536,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/exchanges", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "POST /v1/exchanges", "GET /v1/exchanges/{id}", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/quotes", "GET /v1/rates", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

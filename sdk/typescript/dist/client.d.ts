@@ -28,6 +28,15 @@ export declare class Client {
     dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
     dryRunSplit(key: string, split: m.NewSplit): Promise<m.DryRun>;
     dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun>;
+    /** What dealers publish. Only a quote binds them. */
+    rates(query?: m.ListRatesQuery): Promise<m.RateList>;
+    /** Moves and reserves nothing. Pay it with `exchange` before it `expires`. */
+    quote(quote: m.NewQuote): Promise<m.Quote>;
+    /** Keep the key for a new quote. If an earlier one has paid, the code is `key_reused`. */
+    exchange(key: string, exchange: m.NewExchange): Promise<m.Exchange>;
+    dryRunExchange(key: string, exchange: m.NewExchange): Promise<m.DryRun>;
+    /** By its id or that of any leg. It also returns a pending exchange: read `status`. */
+    getExchange(legId: string, query?: m.GetExchangeQuery): Promise<m.Exchange>;
     /** Resolves to the reply, which can be a refusal. Without an `id`, the message gets a new one. */
     sendMessage(message: m.NewMessage): Promise<m.RepliedMessage>;
     /** Read `result`. `pay` makes the same check for a payment with `to` and `payee_name`. */

@@ -90,6 +90,28 @@ export class Client {
     async dryRunRefund(key, refund) {
         return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
     }
+    /** What dealers publish. Only a quote binds them. */
+    async rates(query) {
+        return this.#send(target("GET /v1/rates", "", query));
+    }
+    /** Moves and reserves nothing. Pay it with `exchange` before it `expires`. */
+    async quote(quote) {
+        return this.#send({ ...target("POST /v1/quotes"), body: quote });
+    }
+    /** Keep the key for a new quote. If an earlier one has paid, the code is `key_reused`. */
+    async exchange(key, exchange) {
+        const paid = await this.#keyed(target("POST /v1/exchanges"), key, exchange);
+        if (paid.status === "pending")
+            throw new PendingError(paid.legs[0]);
+        return paid;
+    }
+    async dryRunExchange(key, exchange) {
+        return this.#keyed(target("POST /v1/dry-runs/exchanges"), key, exchange);
+    }
+    /** By its id or that of any leg. It also returns a pending exchange: read `status`. */
+    async getExchange(legId, query) {
+        return this.#send(target("GET /v1/exchanges/{id}", legId, query));
+    }
     /** Resolves to the reply, which can be a refusal. Without an `id`, the message gets a new one. */
     async sendMessage(message) {
         const id = message.id ?? randomBytes(16).toString("hex");

@@ -5,6 +5,11 @@ import { AMOUNTS } from "./models.js";
 /** A stream has a heartbeat every ten seconds. */
 const SILENCE_MS_MAX = 30_000;
 const PAUSE_MS_MAX = 2_000;
+/**
+ * The gateway has already waited for headroom or a float. More cover can take hours, and a dealer's
+ * trouble needs a new quote.
+ */
+const NOT_REPEATED = new Set(["no_headroom", "float_too_low", "dealer_unavailable"]);
 export function decode(text) {
     return withAmounts(JSON.parse(text));
 }
@@ -52,8 +57,7 @@ export function target(route, name = "", query = {}) {
     return { method, path: path.replace(/\{\w+\}/, encodeURIComponent(name)) + search };
 }
 export function isUndecided(status, problem) {
-    // The gateway has already waited for headroom. More cover can take hours.
-    if (problem?.code === "no_headroom")
+    if (problem && NOT_REPEATED.has(problem.code))
         return false;
     return status === 409 || status === 429 || status >= 500;
 }

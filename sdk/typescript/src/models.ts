@@ -1,6 +1,6 @@
 // Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
 
-export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount"]);
+export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max"]);
 
 export interface AccountTexts {
   description?: string | null;
@@ -200,6 +200,11 @@ export interface CustomerUpdate {
   metadata?: Record<string, string> | null;
 }
 
+export interface Dealer {
+  institution: number;
+  key: string;
+}
+
 export interface Decision {
   by: string;
   reason: string;
@@ -275,6 +280,26 @@ export interface EventList {
   has_more: boolean;
   index?: IndexCoverage;
   next: string;
+}
+
+export interface Exchange {
+  payee: string;
+  payee_type: AccountType;
+  payer: string;
+  payer_type: AccountType;
+  rate: string;
+  receive_amount: bigint;
+  receive_currency: string;
+  send_amount: bigint;
+  send_currency: string;
+  amount_refunded?: bigint | null;
+  fees?: Array<Fee> | null;
+  fees_missing?: boolean | null;
+  id: string;
+  legs: Array<Payment>;
+  replayed?: boolean | null;
+  status: Status;
+  url?: string | null;
 }
 
 export interface Fee {
@@ -524,6 +549,21 @@ export interface NewDocument {
   subject: string;
 }
 
+export interface NewExchange {
+  approval?: PaymentSignatures | null;
+  description?: string | null;
+  document?: string | null;
+  fee_max?: bigint | null;
+  id?: string | null;
+  joint_signature?: PaymentSignatures | null;
+  metadata?: Record<string, string> | null;
+  owner_signature?: string | null;
+  quote: string;
+  reference?: string | null;
+  refund_of?: string | null;
+  refunded_before?: bigint | null;
+}
+
 export interface NewHitDecision {
   reason: string;
   state: string;
@@ -634,6 +674,18 @@ export interface NewPolicyRelease {
 export interface NewPolicyVersion {
   name: string;
   text: string;
+}
+
+export interface NewQuote {
+  payee?: string | null;
+  payee_type?: AccountType | null;
+  payer?: string | null;
+  payer_type?: AccountType | null;
+  receive_amount?: bigint | null;
+  receive_currency?: string | null;
+  refund_of?: string | null;
+  send_amount?: bigint | null;
+  send_currency?: string | null;
 }
 
 export interface NewRefund {
@@ -779,6 +831,7 @@ export interface PartyDetails {
 
 export interface PayeeCheck {
   account?: string | null;
+  currency?: string | null;
   name?: string | null;
   needs_approval?: boolean | null;
   reason?: string | null;
@@ -793,6 +846,7 @@ export interface Payment {
   code: string;
   currency: string;
   description?: string | null;
+  exchange_of?: string | null;
   fee_of?: string | null;
   fees?: Array<Fee> | null;
   fees_missing?: boolean | null;
@@ -921,6 +975,14 @@ export interface PositionList {
   data: Array<Position>;
 }
 
+export interface Price {
+  dealer: Dealer;
+  from: string;
+  rate: string;
+  receive_max: bigint;
+  to: string;
+}
+
 export interface Problem {
   code: string;
   outcome: Outcome;
@@ -928,6 +990,7 @@ export interface Problem {
   title: string;
   detail: string;
   field?: string | null;
+  first_exchange?: Exchange;
   first_id?: string | null;
   id?: string | null;
   mistakes?: Array<Mistake> | null;
@@ -953,6 +1016,36 @@ export interface ProblemType {
 
 export interface ProofFile {
   outcome: Record<string, unknown>;
+}
+
+export interface Quote {
+  payee: string;
+  payee_type: AccountType;
+  payer: string;
+  payer_type: AccountType;
+  rate: string;
+  receive_amount: bigint;
+  receive_currency: string;
+  send_amount: bigint;
+  send_currency: string;
+  expires: string;
+  path: Array<QuoteStep>;
+  quote: string;
+  refund_of?: string | null;
+  refunded_before?: bigint | null;
+}
+
+export interface QuoteStep {
+  institution: number;
+  receive_amount: bigint;
+  receive_currency: string;
+  send_amount: bigint;
+  send_currency: string;
+}
+
+export interface RateList {
+  data: Array<Price>;
+  silent: Array<SilentDealer>;
 }
 
 export interface RecordEntry {
@@ -1073,6 +1166,11 @@ export type SignersAction = "set" | "request_reset" | "complete_reset" | "withdr
 
 export interface SignersDryRun {
   signing_hash: string;
+}
+
+export interface SilentDealer {
+  dealer: Dealer;
+  reason: string;
 }
 
 export interface Split {
@@ -1254,6 +1352,10 @@ export interface ListEventsQuery {
   types?: string;
 }
 
+export interface GetExchangeQuery {
+  customer?: string;
+}
+
 export interface GetHeadroomQuery {
   currency: string;
   member?: string;
@@ -1372,6 +1474,11 @@ export interface ListPositionsQuery {
   currency?: string;
 }
 
+export interface ListRatesQuery {
+  from?: string;
+  to?: string;
+}
+
 export interface ListRecordsQuery {
   limit?: number;
   cursor?: number;
@@ -1427,4 +1534,4 @@ export interface ReturnWithdrawalQuery {
   unsent?: boolean;
 }
 
-export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
+export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";

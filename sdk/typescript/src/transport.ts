@@ -8,6 +8,11 @@ import { AMOUNTS, type Problem, type Route } from "./models.js";
 /** A stream has a heartbeat every ten seconds. */
 const SILENCE_MS_MAX = 30_000;
 const PAUSE_MS_MAX = 2_000;
+/**
+ * The gateway has already waited for headroom or a float. More cover can take hours, and a dealer's
+ * trouble needs a new quote.
+ */
+const NOT_REPEATED = new Set(["no_headroom", "float_too_low", "dealer_unavailable"]);
 
 export interface Request {
   method: string;
@@ -60,8 +65,7 @@ export function target(route: Route, name = "", query: object = {}): Request {
 }
 
 export function isUndecided(status: number, problem?: Problem | null): boolean {
-  // The gateway has already waited for headroom. More cover can take hours.
-  if (problem?.code === "no_headroom") return false;
+  if (problem && NOT_REPEATED.has(problem.code)) return false;
   return status === 409 || status === 429 || status >= 500;
 }
 
