@@ -38,6 +38,7 @@ mod import_forms;
 mod import_journal;
 mod iso20022;
 mod log_rule;
+mod market;
 mod opening_sums;
 mod policy_file;
 mod proof_file;

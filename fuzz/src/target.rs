@@ -2,8 +2,8 @@
 
 use crate::{
     archive, canonical, configuration, credentials, evidence, execution, frames, import,
-    import_forms, import_journal, log_rule, opening_sums, proof_file, proofs, raft_messages, state,
-    storage, stores, texts, wire,
+    import_forms, import_journal, log_rule, market, opening_sums, proof_file, proofs,
+    raft_messages, state, storage, stores, texts, wire,
 };
 
 /// A decoder, with a property that must hold for any input.
@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 52] = [
+pub const TARGETS: [Target; 56] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -79,6 +79,10 @@ pub const TARGETS: [Target; 52] = [
     target("checkpoint_file", stores::checkpoint_file, stores::checkpoint_files, STATE),
     target("warehouse_entry", stores::warehouse_entry, stores::warehouse_entries, STATE),
     target("warehouse_file", stores::warehouse_file, stores::warehouse_files, STATE),
+    target("rates_file", market::rates_file, market::rates_files, TEXT),
+    target("quote_text", market::quote_text, market::quote_texts, TEXT),
+    target("dealer_question", market::dealer_question, market::dealer_questions, TEXT),
+    target("price_list", market::price_list, market::price_lists, TEXT),
     target("sanctions", crate::sanctions::check, crate::sanctions::samples, TEXT),
     target("iso20022", crate::iso20022::check, crate::iso20022::samples, TEXT),
 ];
