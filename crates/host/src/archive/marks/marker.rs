@@ -12,7 +12,7 @@ use tributary_ledger::outcome::Subject;
 use tributary_replica::store::StorageFault;
 use tributary_storage::StoredMark;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, BlockHeight, OutcomeCode, Position, Receipt};
+use tributary_types::{AccountClass, AccountId, BlockHeight, ExchangeStep, Position, Receipt};
 
 use super::{HEAD_HEIGHT, Head, Mark, Marks, Value};
 use crate::archive::block::Block;
@@ -125,16 +125,16 @@ impl Marker {
         let offset = height.get().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - SAMPLE_BITS);
         for (index, (subject, receipt)) in (0_u32..).zip(block.outcomes.iter(&block.body)) {
             let Subject::Payment(record) = subject else { continue };
-            let has_moved_money = receipt.code == OutcomeCode::Committed && !receipt.replay;
+            let [is_debit_entry, is_credit_entry] = merchant_entries(receipt);
             let is_sampled = u64::from(index) % (1 << SAMPLE_BITS) == offset;
             let Ok(payment) = record.parse() else { continue };
             let sides = [
-                (payment.debit, receipt.previous_debit),
-                (payment.credit, receipt.previous_credit),
+                (payment.debit, receipt.previous_debit, is_debit_entry),
+                (payment.credit, receipt.previous_credit, is_credit_entry),
             ];
-            for (account, previous) in sides {
+            for (account, previous, is_entry) in sides {
                 if account.class() == AccountClass::Hf {
-                    if has_moved_money {
+                    if is_entry {
                         self.count(block, (account, previous), index, (&payment, receipt))?;
                     }
                 } else if is_sampled && !previous.is_none() && previous.height() < height {
@@ -184,5 +184,19 @@ impl Marker {
         head.mark.last = Position::new(height, last_index ^ index).expect("an index of the block");
         head.mark.totals.add(merchant, payment, receipt);
         Ok(())
+    }
+}
+
+/// Whether an outcome is in the history of a merchant that pays, and of one that is paid.
+fn merchant_entries(receipt: &Receipt) -> [bool; 2] {
+    let is_paid = receipt.code.is_committed();
+    match receipt.exchange_step() {
+        _ if receipt.replay => [false, false],
+        Some(ExchangeStep::Accepted) => [true, is_paid],
+        Some(ExchangeStep::Credited | ExchangeStep::Arrived) => [false, true],
+        Some(ExchangeStep::Confirmed) => [false, false],
+        // A leg of an exchange that comes back follows its debit.
+        None if receipt.code.is_refused() => [!receipt.previous_debit.is_none(), false],
+        None => [is_paid, is_paid],
     }
 }
