@@ -47,6 +47,32 @@ FROM (
 LEFT JOIN currencies c ON c.asset = d.asset
 LEFT JOIN merchants m ON m.account = d.account;
 
+-- All legs are accepted in one block, and decided in one block. A member's warehouse has only some of the legs
+-- and no blocks, so it cannot count the quotes.
+CREATE OR REPLACE VIEW exchanges AS
+SELECT e.date, e.time, e.id, e.payer, e.payee, e.sent * s.unit AS sent, s.currency AS sent_currency,
+    e.received * r.unit AS received, r.currency AS received_currency,
+    CASE WHEN EXISTS (FROM blocks) THEN e.legs - 1 END AS quotes,
+    CASE WHEN e.code IN ('committed', 'in_transit') THEN e.code ELSE 'returned' END AS status,
+    e.code, e.reference, e.chain
+FROM (
+    SELECT leg.date, leg.time, leg.chain, leg.link_id AS id, leg.reference, count(*) AS legs,
+        any_value(leg.debit) FILTER (leg.exchange_leg = 'first') AS payer,
+        any_value(leg.amount) FILTER (leg.exchange_leg = 'first') AS sent,
+        any_value(leg.asset) FILTER (leg.exchange_leg = 'first') AS sent_asset,
+        any_value(leg.credit) FILTER (leg.exchange_leg = 'last') AS payee,
+        any_value(leg.amount) FILTER (leg.exchange_leg = 'last') AS received,
+        any_value(leg.asset) FILTER (leg.exchange_leg = 'last') AS received_asset,
+        coalesce(any_value(decision.code), any_value(leg.code)) AS code
+    FROM outcomes leg
+    LEFT JOIN (FROM outcomes WHERE stage IN ('decided', 'credited')) decision
+        ON decision.chain = leg.chain AND decision.id = leg.id AND decision.debit = leg.debit
+    WHERE leg.exchange_step = 'accepted'
+    GROUP BY leg.date, leg.time, leg.chain, leg.link_id, leg.reference
+) e
+LEFT JOIN currencies s ON s.asset = e.sent_asset
+LEFT JOIN currencies r ON r.asset = e.received_asset;
+
 -- A public cell needs so many payers, and its two largest may have paid at most this share.
 CREATE OR REPLACE MACRO public_payers_min() AS 10;
 CREATE OR REPLACE MACRO public_top_two_percent_max() AS 60;

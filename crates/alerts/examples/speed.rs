@@ -48,7 +48,15 @@ fn main() -> Result<(), Box<dyn Error>> {
         let (limits, pass_min) = (&[Amount::new(100_000)], Amount::new(100_000));
         let block = (ChainId::new(1), BlockHeight::new(1));
         alerts += detectors
-            .detect(&Observation { payment, time, block, asset: &asset, limits, pass_min })
+            .detect(&Observation {
+                payment,
+                only_side: None,
+                time,
+                block,
+                asset: &asset,
+                limits,
+                pass_min,
+            })
             .len();
     }
     println!(

@@ -3,8 +3,6 @@
 //! The transfer that was seen last need not be the latest, because chains are read side by side. So the
 //! search lets the time go back once, which is where the cycle begins.
 
-use tributary_types::PaymentKind;
-
 use crate::alert::Evidence;
 use crate::window::{CLOCK_SKEW_MS, Side, Window};
 
@@ -36,7 +34,7 @@ pub(crate) fn find(window: &Window, new: Evidence, length_max: usize) -> Option<
             let (transfer, length) = (kept.payment, step.length + 1);
             let goes_back = transfer.time.plus_ms(CLOCK_SKEW_MS) < step.transfer.time;
             let has_gone_back = step.has_gone_back || goes_back;
-            if kept.kind != PaymentKind::Transfer
+            if !kept.is_plain_transfer()
                 || goes_back && step.has_gone_back
                 || has_gone_back && transfer.time > new.time.plus_ms(CLOCK_SKEW_MS)
             {

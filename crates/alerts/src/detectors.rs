@@ -26,6 +26,8 @@ pub struct Rules {
 #[derive(Debug, Clone, Copy)]
 pub struct Observation<'a> {
     pub payment: &'a Payment,
+    /// An exchange is seen twice: as sent in its payer's currency, and as received in its payee's.
+    pub only_side: Option<Side>,
     pub time: TimeMs,
     pub block: (ChainId, BlockHeight),
     pub asset: &'a AssetEntry,
@@ -66,20 +68,25 @@ impl Detectors {
             }
         };
         let is_customer = |account: AccountId| account.class() == AccountClass::User;
-        if rules.payers > 0 && kept.is_income() && is_customer(payee) {
+        if rules.payers > 0
+            && kept.is_income()
+            && kept.counts_as(Side::Received)
+            && is_customer(payee)
+        {
             check(Pattern::ManyPayers, payee, &|| patterns::many_payers(window, payee, rules));
         }
         if kept.is_below_limit {
             let account = if kept.kind == PaymentKind::Issue { payee } else { payer };
             check(Pattern::BelowLimit, account, &|| patterns::below_limit(window, account, rules));
         }
-        for account in [payer, payee].into_iter().filter(|it| rules.pass_ms > 0 && is_customer(*it))
-        {
+        let sides = [(payer, Side::Sent), (payee, Side::Received)].into_iter();
+        let accounts = sides.filter(|it| kept.counts_as(it.1)).map(|it| it.0);
+        for account in accounts.filter(|it| rules.pass_ms > 0 && is_customer(*it)) {
             check(Pattern::PassThrough, account, &|| {
                 patterns::pass_through(window, account, rules, seen.pass_min)
             });
         }
-        if kept.kind == PaymentKind::Transfer
+        if kept.is_plain_transfer()
             && let Some(cycle) = cycles::find(window, kept.payment, rules.cycle_length_max)
         {
             cycle.iter().for_each(|it| check(Pattern::Cycle, it.payer, &|| Some(cycle.clone())));
@@ -119,13 +126,16 @@ impl Detectors {
         self.quiet.advance(self.window.now);
         let Payment { id, kind, debit: payer, credit: payee, amount, .. } = *seen.payment;
         let payment = Evidence { id, payer, payee, amount, time: seen.time };
-        let kept = Kept { payment, kind, is_below_limit: self.limit_above(seen).is_some() };
+        let (only_side, is_payees) = (seen.only_side, seen.only_side == Some(Side::Received));
+        let is_below_limit = !is_payees && self.limit_above(seen).is_some();
+        let kept = Kept { payment, kind, only_side, is_below_limit };
         // A customer's income and purchases are on one chain, so the income is seen first.
         let follows_income = || {
             let is_fresh = |it: &Kept| seen.time.since_ms(it.payment.time) < self.rules.pass_ms;
             self.window.of(payer, Side::Received).any(|it| it.is_income() && is_fresh(it))
         };
         let is_needed = match kind {
+            _ if is_payees => kept.is_income(),
             PaymentKind::Refund => false,
             PaymentKind::Transfer | PaymentKind::Payout => true,
             PaymentKind::Issue => kept.is_below_limit,

@@ -20,3 +20,4 @@ pub use alert::{Alert, EVIDENCE_MAX, Evidence, Pattern};
 pub use detectors::{Detectors, Observation, Rules};
 pub use quiet::{QUIET_MAX, Quiet};
 pub use store::{Inbox, Journal, Latest, Progress, StoreError};
+pub use window::Side;

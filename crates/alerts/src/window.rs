@@ -29,11 +29,13 @@ pub(crate) struct Window {
 pub(crate) struct Kept {
     pub(crate) payment: Evidence,
     pub(crate) kind: PaymentKind,
+    pub(crate) only_side: Option<Side>,
     pub(crate) is_below_limit: bool,
 }
 
-#[derive(Clone, Copy)]
-pub(crate) enum Side {
+/// What a payment is for one of its accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
     Sent,
     Received,
 }
@@ -64,8 +66,12 @@ impl Window {
             self.dropped += 1;
         }
         let (number, parties) = (self.first_number + self.payments.len() as u64, kept.parties());
-        let links = [0, 1].map(|side| {
-            std::mem::replace(&mut self.newest.entry(parties[side]).or_default()[side], number)
+        let links = [Side::Sent, Side::Received].map(|side| {
+            if !kept.counts_as(side) {
+                return 0;
+            }
+            let newest = self.newest.entry(parties[side as usize]).or_default();
+            std::mem::replace(&mut newest[side as usize], number)
         });
         self.payments.push_back((kept, links));
     }
@@ -103,6 +109,15 @@ impl Window {
 impl Kept {
     const fn parties(&self) -> [AccountId; 2] {
         [self.payment.payer, self.payment.payee]
+    }
+
+    pub(crate) fn counts_as(&self, side: Side) -> bool {
+        self.only_side.is_none_or(|only| only == side)
+    }
+
+    /// The evidence of an alert is in one currency, so no exchange can be part of a cycle.
+    pub(crate) fn is_plain_transfer(&self) -> bool {
+        self.kind == PaymentKind::Transfer && self.only_side.is_none()
     }
 
     /// Whether another customer or a merchant has paid it. A deposit or refund is the account's own money.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use tributary_alerts::{
-    Alert, Detectors, Inbox, Journal, Observation, Pattern, Progress, Quiet, Rules,
+    Alert, Detectors, Inbox, Journal, Observation, Pattern, Progress, Quiet, Rules, Side,
 };
 use tributary_chain::epoch::{Cut, Epoch, Restore, ShortId};
 use tributary_chain::operation::AssetEntry;
@@ -58,6 +58,7 @@ fn observe<T>(
     let (block, limits) = ((ChainId::new(1), BlockHeight::new(minute)), &[Amount::new(1_000)]);
     take(&Observation {
         payment: &payment,
+        only_side: None,
         time,
         block,
         asset: &asset,
@@ -125,6 +126,28 @@ fn money_passes_through_if_about_the_same_sum_soon_goes_to_others() {
     }
     check(&[(Issue, "i", "b", 500, 100), out], &[]);
     check(&[(Transfer, "a", "b", 99, 1), (Transfer, "b", "c", 99, 2)], &[]);
+}
+
+#[test]
+fn each_end_of_an_exchange_counts_only_its_own_amount() {
+    let found = |exchanges: &[(&str, &str, u128, u128)]| {
+        let (mut detectors, mut alerts) = (Detectors::new(RULES, &[]), Vec::new());
+        for (minute, &(payer, payee, sent, received)) in (1..).zip(exchanges) {
+            for (side, amount) in [(Side::Sent, sent), (Side::Received, received)] {
+                alerts.extend(observe((Transfer, payer, payee, amount, minute), |it| {
+                    detectors.detect(&Observation { only_side: Some(side), ..*it })
+                }));
+            }
+        }
+        Vec::from_iter(alerts.into_iter().map(|it| (it.pattern, it.account)))
+    };
+    let payers = ["a", "b", "c"].map(|it| (it, "z", 5, 950));
+    assert_eq!(found(&payers), [(Pattern::ManyPayers, account("z"))]);
+    assert_eq!(found(&[("a", "b", 950, 5); 3]), [(Pattern::BelowLimit, account("a"))]);
+    assert_eq!(found(&[("a", "b", 5, 950); 3]), []);
+    let through = [("a", "b", 5, 500), ("b", "c", 500, 7)];
+    assert_eq!(found(&through), [(Pattern::PassThrough, account("b"))]);
+    assert_eq!(found(&[("a", "b", 500, 5), ("b", "c", 7, 500), ("c", "a", 9, 9)]), []);
 }
 
 #[test]

@@ -6,6 +6,7 @@
 pub(crate) mod block;
 
 pub(crate) mod deliveries;
+pub(crate) mod exchanges;
 pub(crate) mod movements;
 pub(crate) mod operations;
 pub(crate) mod outcomes;

@@ -78,6 +78,7 @@ const OUTCOMES: &[Column] = columns! {
     id: Text or null, kind: Word or null, debit: Word or null, credit: Word or null,
     amount: Amount or null, asset: BigInt or null, reference: Text or null,
     code: Word, replay: Bool, stage: Word, link: Word or null, link_id: Text or null,
+    exchange_leg: Word or null, exchange_step: Word or null,
     detail: Amount or null, previous_debit: BigInt, previous_credit: BigInt, raw: Text or null,
 };
 const MOVEMENTS: &[Column] = columns! {

@@ -5,5 +5,6 @@ mod site;
 mod workload;
 
 mod crashes;
+mod exchanges;
 mod history;
 mod tampering;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
-use tributary_alerts::Observation;
+use tributary_alerts::{Observation, Side};
 use tributary_client::{Amount, AssetEntry, AssetId, Payment};
 use tributary_host::observer::Observed;
 use tributary_wire::query::{AnswerValue, Query};
@@ -29,7 +29,7 @@ impl Amounts {
         settings: &AlertSettings,
     ) -> Result<()> {
         let knows_all =
-            |known: &Self| block.payments.iter().all(|it| known.0.contains_key(&it.asset));
+            |known: &Self| block.payments.iter().all(|it| known.0.contains_key(&it.0.asset));
         if knows_all(self) {
             return Ok(());
         }
@@ -57,12 +57,13 @@ impl Amounts {
     pub(super) fn observation<'a>(
         &'a self,
         block: &Block,
-        payment: &'a Payment,
+        (payment, only_side): &'a (Payment, Option<Side>),
     ) -> Observation<'a> {
         let OfAsset { asset, pass_min, .. } = &self.0[&payment.asset];
         let (time, limits) = (block.time, self.limits_of(payment));
         Observation {
             payment,
+            only_side: *only_side,
             time,
             block: (block.chain, block.height),
             asset,

@@ -6,17 +6,18 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
-use tributary_alerts::Progress;
+use tributary_alerts::{Progress, Side};
 use tributary_client::Payment;
 use tributary_host::observer::Observed;
 use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
-use tributary_warehouse::completed_payments;
+use tributary_warehouse::{Completed, completed_payments};
 
 pub(super) struct Block {
     pub(super) chain: ChainId,
     pub(super) height: BlockHeight,
     pub(super) time: TimeMs,
-    pub(super) payments: Vec<Payment>,
+    /// An exchange is two of them, each with the side for which it counts.
+    pub(super) payments: Vec<(Payment, Option<Side>)>,
     /// Its alerts have not been raised before.
     pub(super) is_new: bool,
 }
@@ -147,11 +148,20 @@ impl<'a> Blocks<'a> {
         if time < self.since || !is_new && time < self.repeated_since {
             return Ok(None);
         }
-        let payments =
+        let completed =
             completed_payments((&block.header, &block.body, &block.outcomes), &self.cluster)
                 .with_context(|| {
                     format!("block {height} of chain {chain} has other outcomes than its body")
                 })?;
+        let mut payments = Vec::with_capacity(completed.len());
+        for it in completed {
+            match it {
+                Completed::Payment(payment) => payments.push((payment, None)),
+                Completed::Exchange { sent, received } => {
+                    payments.extend([(sent, Some(Side::Sent)), (received, Some(Side::Received))]);
+                }
+            }
+        }
         Ok(Some(Block { chain, height, time, payments, is_new }))
     }
 }

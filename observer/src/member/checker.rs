@@ -150,7 +150,10 @@ impl Checker {
         }
         let mut batch = std::mem::take(&mut self.batch);
         if !batch.is_empty() {
-            for Event { payment, .. } in pending.transfers() {
+            // A dealer is credited on the payer's chain, by an event with a height.
+            for Event { payment, .. } in
+                pending.transfers().filter(|it| it.payment.credit.is_user())
+            {
                 if let Some(check) = batch.get_mut(&payment.credit) {
                     check.allow(payment.amount.into());
                 }

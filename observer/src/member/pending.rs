@@ -2,7 +2,8 @@
 //!
 //! What a final event moves depends on whether a pending one came before it. A transfer between chains
 //! debits its payer with the first event, and credits its payee with the second, or gives the money back.
-//! The arrival on the payee's chain is no event, so both are on the payer's chain.
+//! The arrival on the payee's chain is no event, so both are on the payer's chain. Each leg of an exchange
+//! to another chain goes the same way.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

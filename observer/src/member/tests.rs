@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use tributary_client::{
-    AccountClass, AccountId, Amount, AssetId, Balance, BlockHeight, ChainId, HistoryEntry,
-    InstitutionId, OutcomeCode, PaymentDraft, Position, Receipt, Slot, TimeMs,
+    AccountClass, AccountId, Amount, AssetId, Balance, BlockHeight, ChainId, ExchangeStep,
+    HistoryEntry, InstitutionId, OutcomeCode, PaymentDraft, Position, Receipt, Slot, TimeMs,
 };
 use tributary_warehouse::{Event, Stage};
 
@@ -47,6 +47,30 @@ fn each_side_of_a_payment_moves_once_whatever_came_before_its_final_event() {
             pending.stage(ChainId::new(1), &entry).movements()
         });
         assert_eq!(movements.collect::<Vec<_>>(), moved, "{codes:?}");
+        assert_eq!(pending.transfers().count(), 0);
+    }
+}
+
+#[test]
+fn a_leg_in_transit_is_credited_or_comes_back_once() {
+    use OutcomeCode::{Committed, CreditAccountFrozen, InTransit};
+    let (ann, dealer) = (user("ann"), account(AccountClass::Hf, "dealer"));
+    let exchange = entry(ann, dealer, 1).payment.id;
+    let step = |code, step: ExchangeStep| Receipt::refused(code, step.to_detail(exchange));
+    let previous_debit = Position::new(BlockHeight::new(1), 0).unwrap();
+    let back = Receipt { previous_debit, ..Receipt::refused(CreditAccountFrozen, Amount::ZERO) };
+    for (payer, payee, end, credited) in [
+        (ann, dealer, step(Committed, ExchangeStep::Credited), dealer),
+        (dealer, ann, step(Committed, ExchangeStep::Confirmed), ann),
+        (ann, dealer, back, ann),
+        (dealer, ann, back, dealer),
+    ] {
+        let (mut pending, leg) = (Pending::default(), entry(payer, payee, 1));
+        let movements =
+            [step(InTransit, ExchangeStep::Accepted), end].into_iter().flat_map(|receipt| {
+                pending.stage(ChainId::new(1), &HistoryEntry { receipt, ..leg }).movements()
+            });
+        assert_eq!(movements.collect::<Vec<_>>(), [(payer, -5), (credited, 5)]);
         assert_eq!(pending.transfers().count(), 0);
     }
 }

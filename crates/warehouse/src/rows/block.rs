@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::merkle::TreeCommitment;
 use tributary_chain::record::DocumentFingerprint;
+use tributary_chain::terms::end_to_end;
 use tributary_chain::{Batch, Body, Header};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::{Subject, document_leaf, outcome_leaf, receipts_root};
@@ -12,6 +13,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{BlockHeight, ChainId, Encode as _, Hash, PaymentRecord, TimeMs};
 
 use super::deliveries::{Delivered, Messages, Received};
+use super::exchanges::exchange_ends;
 use super::movements::Effect;
 use super::operations::OperationOutcome;
 use super::outcomes::{Outcome, Stage};
@@ -29,19 +31,40 @@ pub(crate) struct BlockRows {
     documents: Vec<(Payment, DocumentFingerprint)>,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Completed {
+    Payment(Payment),
+    /// Both are from its first payer to its last payee, each in the currency of one of them.
+    Exchange {
+        sent: Payment,
+        received: Payment,
+    },
+}
+
 /// The payments that have reached their payee in this block. Over all chains each comes once, as its credit
-/// does in `movements`. `None` if the outcomes are not those of the body.
+/// does in `movements`. An exchange comes when its payer's chain commits it. `None` if the outcomes are not
+/// those of the body.
 #[must_use]
 pub fn completed_payments(
     block: (&Header, &Body, &BlockOutcomes),
     cluster: &Hash,
-) -> Option<Vec<Payment>> {
+) -> Option<Vec<Completed>> {
     let rows = BlockRows::of(block, cluster, &mut Received::new())?;
-    let completed = |outcome: &Outcome| {
-        let payment = outcome.record.parse().ok()?;
-        matches!(outcome.effect(payment.kind), Effect::Both | Effect::Credit).then_some(payment)
+    let parsed = rows.outcomes.iter().filter_map(|it| Some((it.record.parse().ok()?, it)));
+    let legs = rows.outcomes.iter().filter(|it| it.receipt.exchange_step().is_some());
+    let legs = legs.filter(|it| it.receipt.code.is_committed());
+    let exchanges =
+        exchange_ends(legs.filter_map(|it| Some((it.record.parse().ok()?, it.receipt))));
+    let completed = |(payment, outcome): (Payment, &Outcome)| {
+        if outcome.receipt.exchange_step().is_some() {
+            let [first, last] = exchanges.get(&payment.id).filter(|it| it.contains(&payment))?;
+            let [sent, received] = [first, last].map(|leg| end_to_end(first, last, leg));
+            return Some(Completed::Exchange { sent, received });
+        }
+        let is_credited = matches!(outcome.effect(payment.kind), Effect::Both | Effect::Credit);
+        is_credited.then_some(Completed::Payment(payment))
     };
-    Some(rows.outcomes.iter().filter_map(completed).collect())
+    Some(parsed.filter_map(completed).collect())
 }
 
 impl BlockRows {

@@ -121,10 +121,12 @@ impl Messages {
 
     /// The stage of a late outcome.
     pub(super) fn stage_of(&self, record: &PaymentRecord, receipt: &Receipt) -> Stage {
-        match record.parse() {
-            Ok(payment) if receipt.is_added_leg(payment.id) => return Stage::Leg,
-            Ok(payment) if payment.kind == PaymentKind::Transfer => {}
-            _ => return Stage::Decided,
+        let Ok(payment) = record.parse() else { return Stage::Decided };
+        match Stage::in_exchange(&payment, receipt) {
+            Some(stage) => return stage,
+            None if receipt.is_added_leg(payment.id) => return Stage::Leg,
+            None if payment.kind == PaymentKind::Transfer => {}
+            None => return Stage::Decided,
         }
         if !receipt.code.is_committed() {
             // Returned money is an entry of the payer's history, after the debit.

@@ -17,12 +17,17 @@ pub(crate) enum Effect {
     Both,
     Debit,
     Credit,
-    /// The payer gets the money of a transfer back.
+    /// The payer gets the money of a transfer or a leg back.
     Return,
 }
 
-pub(super) fn kind(effect: Effect, payment: &Payment, receipt: &Receipt) -> Cell<'static> {
-    Cell::word(match MovementKind::of(payment, receipt.code, receipt.link()) {
+pub(super) fn kind(
+    effect: Effect,
+    account: AccountId,
+    payment: &Payment,
+    receipt: &Receipt,
+) -> Cell<'static> {
+    Cell::word(match MovementKind::for_account(account, payment, receipt) {
         _ if effect == Effect::Return => "return",
         MovementKind::Payment => "payment",
         MovementKind::Refund => "refund",

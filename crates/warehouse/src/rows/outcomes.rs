@@ -3,10 +3,11 @@
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    Amount, AssetId, BlockHeight, Encode as _, InstitutionId, Link, OutcomeCode, PaymentKind,
-    PaymentRecord, Position, Receipt,
+    Amount, AssetId, BlockHeight, Encode as _, ExchangeStep, InstitutionId, Link, OutcomeCode,
+    PaymentKind, PaymentRecord, Position, Receipt,
 };
 
+use super::exchanges::{LegPlace, is_returned};
 use super::movements::{self, Effect};
 use super::place::Place;
 use crate::batch::{Cell, Row, Sink};
@@ -31,19 +32,25 @@ const STAGES: [(Stage, &str); 5] = [
     (Stage::Arrived, "arrived"),
     (Stage::Credited, "credited"),
 ];
+const STEPS: [(ExchangeStep, &str); 4] = [
+    (ExchangeStep::Accepted, "accepted"),
+    (ExchangeStep::Credited, "credited"),
+    (ExchangeStep::Arrived, "arrived"),
+    (ExchangeStep::Confirmed, "confirmed"),
+];
 
 /// Why a block has an outcome. A receipt does not tell that, and what `committed` moves depends on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// The payment is in the block's body.
     Submitted,
-    /// It is a further leg of a split, a fee or a seizure.
+    /// It is a further leg of a split or an exchange, a fee or a seizure.
     Leg,
     /// It was pending on this chain. A committed transfer moves nothing here, because it has arrived.
     Decided,
-    /// It is a transfer from another chain.
+    /// It is a transfer from another chain, or the last leg of that chain's exchange.
     Arrived,
-    /// It was a pending transfer, and has no arrival: its payee has moved to this chain.
+    /// It was in transit, and has no arrival: its payee is a dealer, or has moved to this chain.
     Credited,
 }
 
@@ -56,12 +63,28 @@ pub(crate) struct Outcome {
     pub(crate) stage: Stage,
 }
 
+impl Stage {
+    /// The stage of a leg of an exchange. `None` for other outcomes, and for a leg between dealers that comes back:
+    /// that one looks like a transfer.
+    pub(crate) fn in_exchange(payment: &Payment, receipt: &Receipt) -> Option<Self> {
+        match receipt.exchange_step() {
+            Some(ExchangeStep::Accepted) if receipt.is_added_leg(payment.id) => Some(Self::Leg),
+            Some(ExchangeStep::Accepted) => Some(Self::Submitted),
+            Some(ExchangeStep::Credited) => Some(Self::Credited),
+            Some(ExchangeStep::Arrived) => Some(Self::Arrived),
+            Some(ExchangeStep::Confirmed) => Some(Self::Decided),
+            None => (payment.kind != PaymentKind::Transfer && is_returned(receipt))
+                .then_some(Self::Decided),
+        }
+    }
+}
+
 impl Outcome {
     /// With `member`, only that institution's accounts get movements.
     #[inline]
     pub(crate) fn render(&self, place: Place, member: Option<InstitutionId>, to: &mut impl Sink) {
         let Ok(payment) = self.record.parse() else {
-            return self.push(place, [Cell::Null; 7], to);
+            return self.push(place, [Cell::Null; 7], None, to);
         };
         let (id, mut digits) = (text::id(payment.id), [0; 32]);
         let accounts = [payment.debit, payment.credit];
@@ -76,7 +99,8 @@ impl Outcome {
             asset,
             Cell::Text(text::reference(&payment.reference, &mut digits)),
         ];
-        self.push(place, of_payment, to);
+        let leg = self.receipt.exchange_step().map(|_| LegPlace::of(&payment));
+        self.push(place, of_payment, leg, to);
 
         let effect = self.effect(payment.kind);
         let [chain, height, ordinal, time] = place.cells(self.ordinal);
@@ -88,7 +112,8 @@ impl Outcome {
             let [class, institution] = movements::holder(accounts[side]);
             // No total of the ledger exceeds 2^127 - 1.
             let amount = Cell::Amount(payment.amount.get().cast_signed().wrapping_mul(sign));
-            let (kind, id) = (movements::kind(effect, &payment, &self.receipt), Cell::Text(&id));
+            let kind = movements::kind(effect, accounts[side], &payment, &self.receipt);
+            let id = Cell::Text(&id);
             #[rustfmt::skip]
             to.push(Table::Movements, &[
                 chain, height, ordinal, time, account, class, institution, amount, asset, other, kind, id,
@@ -98,9 +123,9 @@ impl Outcome {
 
     pub(crate) fn parse(row: Row<'_>) -> Option<Self> {
         let [_, _, ordinal, _, id, kind, debit, credit, amount, asset, reference, rest @ ..] =
-            row.cells::<20>();
-        let [code, replay, stage, link, link_id, detail, previous_debit, previous_credit, raw] =
-            rest;
+            row.cells::<22>();
+        let [code, replay, stage, link, link_id, _, step, rest @ ..] = rest;
+        let [detail, previous_debit, previous_credit, raw] = rest;
         let (ordinal, stage) = (ordinal.number()?, value_in(&STAGES, stage)?);
         if let Some(raw) = raw.text() {
             let (record, receipt) = decode_exact(&hex::decode(raw).ok()?).ok()?;
@@ -121,6 +146,7 @@ impl Outcome {
             Some("leg_of") => Link::LegOf(link_id.parse()?).to_detail(),
             Some("fee_of") => Link::FeeOf(link_id.parse()?).to_detail(),
             Some("seized_by") => Link::SeizedBy(link_id.parse()?).to_detail(),
+            Some("exchange_of") => value_in(&STEPS, step)?.to_detail(link_id.parse()?),
             _ => Amount::new(detail.amount().unwrap_or(0).cast_unsigned()),
         };
         let receipt = Receipt {
@@ -139,11 +165,13 @@ impl Outcome {
     }
 
     pub(crate) fn effect(&self, kind: PaymentKind) -> Effect {
-        let (code, is_transfer) = (self.receipt.code, kind == PaymentKind::Transfer);
-        match (self.stage, code) {
+        let was_in_transit = kind == PaymentKind::Transfer
+            || self.receipt.exchange_step().is_some()
+            || is_returned(&self.receipt);
+        match (self.stage, self.receipt.code) {
             _ if self.receipt.replay => Effect::None,
-            (Stage::Decided, OutcomeCode::Committed) if is_transfer => Effect::None,
-            (Stage::Decided, _) if is_transfer => Effect::Return,
+            (Stage::Decided, OutcomeCode::Committed) if was_in_transit => Effect::None,
+            (Stage::Decided, _) if was_in_transit => Effect::Return,
             (Stage::Arrived | Stage::Credited, OutcomeCode::Committed) => Effect::Credit,
             (_, OutcomeCode::Committed) => Effect::Both,
             (_, OutcomeCode::InTransit) => Effect::Debit,
@@ -152,7 +180,13 @@ impl Outcome {
     }
 
     #[inline]
-    fn push(&self, place: Place, of_payment: [Cell<'_>; 7], to: &mut impl Sink) {
+    fn push(
+        &self,
+        place: Place,
+        of_payment: [Cell<'_>; 7],
+        leg: Option<LegPlace>,
+        to: &mut impl Sink,
+    ) {
         let receipt = &self.receipt;
         let link = match receipt.link() {
             Some(Link::RefundOf(id)) => Some(("refund_of", text::id(id))),
@@ -160,13 +194,14 @@ impl Outcome {
             Some(Link::LegOf(id)) => Some(("leg_of", text::id(id))),
             Some(Link::FeeOf(id)) => Some(("fee_of", text::id(id))),
             Some(Link::SeizedBy(id)) => Some(("seized_by", text::id(id))),
+            Some(Link::ExchangeOf(id)) => Some(("exchange_of", text::id(id))),
             _ => None,
         };
         let has_detail = link.is_none() && !receipt.detail.is_zero();
         let detail = if has_detail { decimal(receipt.detail) } else { Some(Cell::Null) };
         let is_whole = detail.is_some() && !of_payment.contains(&Cell::Null);
         let raw = (!is_whole).then(|| hex::encode((self.record, *receipt).to_bytes()));
-        let mut cells = [Cell::Null; 20];
+        let mut cells = [Cell::Null; 22];
         cells[..4].copy_from_slice(&place.cells(self.ordinal));
         cells[4..11].copy_from_slice(&of_payment);
         cells[11..].copy_from_slice(&[
@@ -175,6 +210,8 @@ impl Outcome {
             name_in(&STAGES, self.stage),
             link.as_ref().map_or(Cell::Null, |(kind, _)| Cell::word(kind)),
             link.as_ref().map_or(Cell::Null, |(_, id)| Cell::Text(id)),
+            leg.map_or(Cell::Null, |it| Cell::word(it.as_str())),
+            receipt.exchange_step().map_or(Cell::Null, |it| name_in(&STEPS, it)),
             detail.unwrap_or(Cell::Null),
             position(receipt.previous_debit),
             position(receipt.previous_credit),

@@ -163,34 +163,40 @@ fn a_false_stage_with_fitting_movements_is_found() {
         // This would pay the transfer twice, and the sum over all accounts would stay zero.
         (Stage::Submitted, Stage::Credited),
     ] {
-        let site = Site::new(&run.cluster.genesis);
-        commit(&mut site.writer(), &mut run.cluster);
-        let mut forged_site = site.with(&site.objects());
-        for (chain, blocks) in &run.cluster.blocks {
-            let (cluster, mut received, mut rendered) =
-                (site.genesis.hash(), BTreeMap::new(), Rendered::default());
-            for block in blocks {
-                let parts = (&block.header, &block.body, &block.outcomes);
-                let mut rows = BlockRows::of(parts, &cluster, &mut received).unwrap();
-                for outcome in &mut rows.outcomes {
-                    outcome.stage = match outcome.stage {
-                        Stage::Arrived => arrival,
-                        Stage::Decided => decision,
-                        other => other,
-                    };
-                }
-                rows.render(&cluster, &mut rendered);
-            }
-            for file in
-                entries(&site).remove(0).change.added.iter().filter(|it| it.chain() == Some(*chain))
-            {
-                if matches!(file.table, Table::Outcomes | Table::Movements) {
-                    forged_site = with_rows(&forged_site, file, &rows_of(&rendered.0[&file.table]));
-                }
-            }
-        }
+        let forged_site = with_stages(&mut run, |stage| match stage {
+            Stage::Arrived => arrival,
+            Stage::Decided => decision,
+            other => other,
+        });
         assert!(!forged_site.verify().findings.is_empty(), "{arrival:?} and {decision:?}");
     }
+}
+
+/// A warehouse with other stages, and with the movements that follow from those.
+pub fn with_stages(run: &mut Workload, forge: impl Fn(Stage) -> Stage) -> Site {
+    let site = Site::new(&run.cluster.genesis);
+    commit(&mut site.writer(), &mut run.cluster);
+    let mut forged_site = site.with(&site.objects());
+    for (chain, blocks) in &run.cluster.blocks {
+        let (cluster, mut received, mut rendered) =
+            (site.genesis.hash(), BTreeMap::new(), Rendered::default());
+        for block in blocks {
+            let parts = (&block.header, &block.body, &block.outcomes);
+            let mut rows = BlockRows::of(parts, &cluster, &mut received).unwrap();
+            for outcome in &mut rows.outcomes {
+                outcome.stage = forge(outcome.stage);
+            }
+            rows.render(&cluster, &mut rendered);
+        }
+        for file in
+            entries(&site).remove(0).change.added.iter().filter(|it| it.chain() == Some(*chain))
+        {
+            if matches!(file.table, Table::Outcomes | Table::Movements) {
+                forged_site = with_rows(&forged_site, file, &rows_of(&rendered.0[&file.table]));
+            }
+        }
+    }
+    forged_site
 }
 
 #[derive(Default)]

@@ -3,15 +3,17 @@
 //! It follows from the other outcomes. A decision needs a pending outcome before it on its chain. A
 //! transfer that is decided as committed needs an arrival on another chain, and an arrival needs a transfer.
 //! And a transfer is submitted with success only once, so that no arrival passes for a second one.
+//! The receipt of a leg of an exchange tells its stage, and its last leg is matched like a transfer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, Encode as _, PaymentId, PaymentKind, TimeMs};
+use tributary_types::{ChainId, Encode as _, OutcomeCode, PaymentId, PaymentKind, TimeMs};
 
 use super::report::Report;
 use crate::error::{Result, damaged};
 use crate::rows::block::BlockRows;
+use crate::rows::exchanges::is_returned;
 use crate::rows::outcomes::{Outcome, Stage};
 use crate::rows::place::Place;
 
@@ -23,7 +25,7 @@ pub(super) struct Stages {
     window_ms: u64,
     /// The transfers that were debited, by id and accounts, as long as a chain could accept their ids.
     debited: BTreeSet<(PaymentId, [u128; 2])>,
-    /// Refunds and transfers, each with whether it is a transfer.
+    /// Refunds, transfers and legs, each with whether it is on its way to another chain.
     pending: BTreeMap<(ChainId, Record), bool>,
     /// Committed transfers with only an arrival, or only a decision.
     unmatched: BTreeMap<Record, Unmatched>,
@@ -68,7 +70,7 @@ impl Stages {
 
     /// After the last block of all chains.
     pub(super) fn finish(self, report: &mut Report) {
-        let in_transit = self.pending.into_iter().filter(|(_, is_transfer)| *is_transfer);
+        let in_transit = self.pending.into_iter().filter(|(_, is_sent)| *is_sent);
         let mut in_transit: BTreeSet<_> = in_transit.map(|((_, record), _)| record).collect();
         for (record, Unmatched { place, stage, is_covered }) in self.unmatched {
             match stage {
@@ -93,17 +95,20 @@ impl Stages {
             Ok(payment) if !receipt.replay => payment,
             _ => return stage == Stage::Submitted,
         };
-        if receipt.is_added_leg(payment.id) {
-            return stage == Stage::Leg;
-        }
+        let in_exchange = Stage::in_exchange(&payment, &receipt);
         let is_transfer = payment.kind == PaymentKind::Transfer;
-        if !is_transfer && !matches!(payment.kind, PaymentKind::Refund | PaymentKind::Payout) {
-            return stage == Stage::Submitted;
+        let can_wait = matches!(payment.kind, PaymentKind::Refund | PaymentKind::Payout);
+        match in_exchange {
+            None if receipt.is_added_leg(payment.id) => return stage == Stage::Leg,
+            None if !is_transfer && !can_wait => return stage == Stage::Submitted,
+            _ => {}
         }
         let (key, code) = ((place.chain, record.to_bytes()), receipt.code);
         let (was_pending, is_paid) = (self.pending.contains_key(&key), code.is_committed());
-        let is_returned = code.is_refused() && !receipt.previous_debit.is_none();
+        let is_returned = is_returned(&receipt);
+        let is_decision = matches!(stage, Stage::Decided | Stage::Credited);
         let fits = match stage {
+            _ if in_exchange.is_some() => in_exchange == Some(stage) && was_pending == is_decision,
             Stage::Submitted if is_transfer && outcome.is_accepted() => {
                 self.debit(&payment, place.time)
             }
@@ -120,12 +125,14 @@ impl Stages {
                     && receipt.previous_debit.is_none()
             }
         };
-        if matches!(stage, Stage::Decided | Stage::Credited) {
+        if is_decision {
             self.pending.remove(&key);
         } else if code.is_pending() {
-            self.pending.insert(key.clone(), is_transfer);
+            let is_sent = code == OutcomeCode::InTransit && payment.credit.is_user();
+            self.pending.insert(key.clone(), is_sent);
         }
-        if !(is_transfer && is_paid && matches!(stage, Stage::Arrived | Stage::Decided)) {
+        let can_cross = is_transfer || in_exchange.is_some();
+        if !(can_cross && is_paid && matches!(stage, Stage::Arrived | Stage::Decided)) {
             return fits;
         }
         match self.unmatched.remove(&key.1) {
