@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tributary_client::compliance::NamedRule;
 use tributary_client::{AskError, ChainId, Client, Payment, PaymentKind, Receipt};
+use tributary_reports::is_returned_leg;
 
 use crate::commands::pay::related::Leg;
 use crate::exit::tell;
@@ -63,10 +64,11 @@ async fn fees(
     chain: ChainId,
     receipt: &Receipt,
 ) -> Result<Vec<Payment>, AskError> {
-    // A transfer that comes back has paid its fees, and the payee's chain can have its receipt.
+    // A transfer or an exchange that comes back has paid its fees, and the payee's chain can have its receipt.
     let (code, is_transfer) = (receipt.code, payment.kind == PaymentKind::Transfer);
     let is_accepted = code.is_committed() || code.is_pending() || code.is_hold_or_void();
-    if !payment.debit.is_user() || !(is_accepted || is_transfer && code.is_refused()) {
+    let has_come_back = is_transfer && code.is_refused() || is_returned_leg(payment, receipt);
+    if !payment.debit.is_user() || !(is_accepted || has_come_back) {
         return Ok(Vec::new());
     }
     let (fees, own) =

@@ -7,7 +7,7 @@ use serde_json::json;
 use tributary_client::{
     AccountId, ChainId, Client, Link, LocatedOutcome, Payment, PaymentId, PaymentKind, Position,
 };
-use tributary_reports::InstitutionNames;
+use tributary_reports::{InstitutionNames, is_returned_leg};
 
 use super::effects::PolicyEffects;
 use super::name::label;
@@ -17,7 +17,7 @@ use crate::output::{Format, Rows, cells, print};
 
 /// A leg names its capture, and that its hold.
 const LINKS_MAX: usize = 2;
-/// Most entries of a payer's history between a transfer and its answer.
+/// Most entries of a history between a transfer and its answer.
 const HISTORY_SEARCHED_MAX: usize = 10_000;
 
 pub async fn run(client: &Client, root: &Path, id: PaymentId, format: Format) -> Result<()> {
@@ -25,13 +25,20 @@ pub async fn run(client: &Client, root: &Path, id: PaymentId, format: Format) ->
     if payment.id != id {
         tell(&format!("The rules were applied to {}, which it belongs to.", payment.id));
     }
+    let exchange = match at.receipt.exchange_step() {
+        Some(_) => client.exchange_of(at.chain, &payment).await?,
+        None => None,
+    };
+    // The payer of an exchange is tested with its first leg, and the payee with its last.
+    let [first, last] =
+        exchange.as_ref().map_or([payment; 2], |it| [it.first.payment, it.last.payment]);
     let (names, mut labels) =
         (InstitutionNames::read(client).await?, HurriedLabels::new(client, root));
     let mut rows = Rows::new(&["side", "account", "chain", "position", "policies"]);
     let mut sides = Vec::new();
-    let is_tested = [!payment.debit.class().may_be_negative(), payment.credit.is_user()];
-    for ((side, account), is_tested) in
-        [("payer", payment.debit), ("payee", payment.credit)].into_iter().zip(is_tested)
+    let is_tested = [!first.debit.class().may_be_negative(), last.credit.is_user()];
+    for ((side, account, payment), is_tested) in
+        [("payer", first.debit, first), ("payee", last.credit, last)].into_iter().zip(is_tested)
     {
         if !is_tested {
             continue;
@@ -60,7 +67,9 @@ pub async fn run(client: &Client, root: &Path, id: PaymentId, format: Format) ->
         }));
         rows.push(cells![side, name, chain.to_string(), position, text]);
     }
-    let effects = PolicyEffects::read(client, &mut labels, &payment, (at.chain, &at.receipt)).await;
+    let of_payer = exchange.as_ref().map(|it| (it.block.header.chain, &it.first.receipt));
+    let of_payer = of_payer.unwrap_or((at.chain, &at.receipt));
+    let effects = PolicyEffects::read(client, &mut labels, &first, of_payer).await;
     let mut document = json!({ "id": payment.id, "outcome": at.receipt.code, "accounts": sides });
     effects.add_to(&mut document);
     print(format, &rows, &document)?;
@@ -94,8 +103,8 @@ async fn tested_payment(client: &Client, mut id: PaymentId) -> Result<(Payment, 
     bail!("{id} belongs to yet another payment, which no chain allows")
 }
 
-/// `None` for a payee that the payment has not reached. The last outcome of a transfer between chains is only
-/// the answer of the payee's chain.
+/// `None` for a payee that the payment has not reached. The last outcome of a transfer or an exchange between
+/// chains is only the answer of the payee's chain.
 async fn place_of_test(
     client: &Client,
     payment: &Payment,
@@ -103,10 +112,15 @@ async fn place_of_test(
     last: &LocatedOutcome,
 ) -> Result<Option<(ChainId, Position)>> {
     let last_place = (last.chain, last.position);
-    if payment.kind != PaymentKind::Transfer || !account.is_user() {
+    let can_cross = payment.kind == PaymentKind::Transfer
+        || last.receipt.exchange_step().is_some()
+        || is_returned_leg(payment, &last.receipt);
+    if !can_cross || !account.is_user() {
         return Ok(Some(last_place));
     }
-    if account == payment.credit {
+    // The arrival of an exchange is found only in its payee's history.
+    let is_payee = account == payment.credit;
+    if is_payee && payment.kind == PaymentKind::Transfer {
         let mut chains = client.chains_of(account);
         chains.sort_by_key(|it| *it == last.chain);
         for chain in chains {
@@ -123,9 +137,9 @@ async fn place_of_test(
     let is_first = |code: tributary_client::OutcomeCode| code.is_pending() || code.is_committed();
     match entries.iter().rfind(|(_, it)| it.payment == *payment && is_first(it.receipt.code)) {
         Some((chain, entry)) => Ok(Some((*chain, entry.position))),
-        None if entries.len() < HISTORY_SEARCHED_MAX => Ok(Some(last_place)),
+        None if entries.len() < HISTORY_SEARCHED_MAX => Ok((!is_payee).then_some(last_place)),
         None => {
-            bail!("the payer has more than {HISTORY_SEARCHED_MAX} payments around this transfer")
+            bail!("{account} has more than {HISTORY_SEARCHED_MAX} payments around this one")
         }
     }
 }

@@ -31,7 +31,9 @@ pub use cell::Cell;
 pub use compat::{payment_type, totals_lines};
 pub use institutions::InstitutionNames;
 pub use labels::{ISSUER, Labels, read_customer_names};
-pub use line::Line;
+pub use line::{Line, OtherEnd};
 pub use name_book::NameBook;
 pub use present::PresentPayment;
-pub use words::{PaymentWords, Term, currency, movement_word, party_word, sum_lines, word};
+pub use words::{
+    PaymentWords, Term, currency, is_returned_leg, movement_word, party_word, sum_lines, word,
+};

@@ -1,7 +1,9 @@
 //! One movement of an account, as histories and statements show it.
 
 use serde_json::{Value, json};
-use tributary_client::{AskError, Money, Movement};
+use tributary_client::{
+    AccountId, Amount, AskError, AssetEntry, AssetId, Client, Money, Movement, MovementKind,
+};
 use tributary_database::texts::Texts;
 
 use crate::times::iso;
@@ -16,8 +18,22 @@ pub struct Line {
     pub texts: Texts,
     pub amount: Money,
     pub words: PaymentWords,
+    /// Only for the payer and the payee of an exchange that has not come back.
+    pub other_end: Option<OtherEnd>,
     #[doc(hidden)]
     pub shown_type: String,
+    currency: String,
+}
+
+/// The payee of an exchange for its payer, or its payer for its payee.
+pub struct OtherEnd {
+    pub account: AccountId,
+    /// The account's name, or its id.
+    pub label: String,
+    /// What it has received or paid, in its own currency. It is not negative.
+    pub amount: Money,
+    /// `None` if the cluster does not tell it.
+    pub asset: Option<AssetEntry>,
     currency: String,
 }
 
@@ -38,16 +54,51 @@ impl Line {
         "belongs_to",
     ];
 
-    /// The last columns of a statement.
     pub const TEXT_COLUMNS: [&str; texts::COLUMNS.len() + 1] = {
         let mut all = ["counterparty_name"; _];
         all.split_at_mut(texts::COLUMNS.len()).0.copy_from_slice(&texts::COLUMNS);
         all
     };
 
+    pub const EXCHANGE_COLUMNS: [&str; 4] = [
+        "exchange_amount",
+        "exchange_currency",
+        "exchange_counterparty",
+        "exchange_counterparty_account",
+    ];
+
+    /// The last columns of a statement.
+    pub const LAST_COLUMNS: [&str; Self::TEXT_COLUMNS.len() + Self::EXCHANGE_COLUMNS.len()] = {
+        let mut all = [""; _];
+        let (texts, exchange) = all.split_at_mut(Self::TEXT_COLUMNS.len());
+        texts.copy_from_slice(&Self::TEXT_COLUMNS);
+        exchange.copy_from_slice(&Self::EXCHANGE_COLUMNS);
+        all
+    };
+
     pub async fn of(labels: &mut Labels, movement: Movement) -> Result<Self, AskError> {
-        let asset = movement.entry.payment.asset;
-        let words = PaymentWords::of(&movement.entry.payment, &movement.entry.receipt);
+        let other_end = Box::pin(read_other_end(labels.client(), &movement)).await?;
+        Self::with_other_end(labels, movement, other_end).await
+    }
+
+    /// With the result of [`read_other_end`].
+    pub(crate) async fn with_other_end(
+        labels: &mut Labels,
+        movement: Movement,
+        other_end: Option<(AccountId, Amount, AssetId)>,
+    ) -> Result<Self, AskError> {
+        let other_end = match other_end {
+            None => None,
+            Some((account, amount, asset)) => Some(OtherEnd {
+                account,
+                label: labels.of(account).await?,
+                amount: labels.client().money(amount, asset),
+                asset: labels.client().asset_by_id(asset).cloned(),
+                currency: currency(labels.client(), asset),
+            }),
+        };
+        let (entry, asset) = (&movement.entry, movement.entry.payment.asset);
+        let words = PaymentWords::for_account(owner(&movement), &entry.payment, &entry.receipt);
         let counterparty = labels.of(movement.counterparty).await?;
         let is_named = counterparty.as_bytes() != movement.counterparty.to_ascii();
         let name = labels
@@ -58,6 +109,7 @@ impl Line {
             texts: Texts::of_block(&movement.entry.payment.reference),
             shown_type: words.type_field.to_owned(),
             words,
+            other_end,
             counterparty,
             amount: labels.client().money(movement.change, asset),
             currency: currency(labels.client(), asset),
@@ -90,8 +142,21 @@ impl Line {
         cells.chain([self.counterparty_name.clone().into()]).collect()
     }
 
+    /// One cell for each of [`Line::LAST_COLUMNS`].
+    pub fn last_cells(&self) -> Vec<Cell> {
+        let (mut all, end) = (self.text_cells(), self.other_end.as_ref());
+        all.extend(cells![
+            end.map(|it| it.amount.clone()),
+            end.map(|it| it.currency.as_str()),
+            end.map(|it| it.label.as_str()),
+            end.map(|it| it.account.to_string()),
+        ]);
+        all
+    }
+
     pub fn json(&self) -> Value {
         let Movement { chain, entry, counterparty, change, .. } = &self.movement;
+        let end = self.other_end.as_ref();
         let mut object = json!({
             "time": iso(entry.time),
             "kind": entry.payment.kind,
@@ -107,8 +172,37 @@ impl Line {
             "belongs_to": self.words.belongs_to,
             "movement": self.words.movement,
             "counterparty_name": self.counterparty_name,
+            "exchange_amount": end.map(|it| it.amount.minor()),
+            "exchange_currency": end.map(|it| &it.currency),
+            "exchange_counterparty": end.map(|it| &it.label),
+            "exchange_counterparty_account": end.map(|it| it.account),
         });
         texts::add_to(&mut object, &self.texts);
         object
     }
+}
+
+/// The account and the money of an [`OtherEnd`]. Other movements cause no read.
+pub(crate) async fn read_other_end(
+    client: &Client,
+    movement: &Movement,
+) -> Result<Option<(AccountId, Amount, AssetId)>, AskError> {
+    let (leg, receipt) = (&movement.entry.payment, &movement.entry.receipt);
+    let is_dealers =
+        MovementKind::for_account(owner(movement), leg, receipt) == MovementKind::Transfer;
+    if receipt.exchange_step().is_none() || is_dealers {
+        return Ok(None);
+    }
+    let Some(exchange) = client.exchange_of(movement.chain, leg).await? else { return Ok(None) };
+    let (first, last) = (exchange.first.payment, exchange.last.payment);
+    let (account, other) = if first == *leg { (last.credit, last) } else { (first.debit, first) };
+    // The client may not know the other currency yet.
+    client.find_asset_by_id(other.asset).await?;
+    Ok(Some((account, other.amount, other.asset)))
+}
+
+/// The account whose movement it is.
+fn owner(movement: &Movement) -> AccountId {
+    let payment = &movement.entry.payment;
+    if payment.debit == movement.counterparty { payment.credit } else { payment.debit }
 }

@@ -177,6 +177,11 @@ impl StatementFile {
                     if self.has_ids_for_customers && party.class() == AccountClass::User {
                         line.counterparty = party.to_string();
                     }
+                    if let Some(end) = line.other_end.as_mut().filter(|it| it.account.is_user())
+                        && self.has_ids_for_customers
+                    {
+                        end.label = end.account.to_string();
+                    }
                     self.summary.lacks_texts |= line.texts.is_missing;
                     writer.movement(&self.summary, &line, balance)?;
                 }

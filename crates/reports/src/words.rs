@@ -41,14 +41,22 @@ pub struct PaymentWords {
     pub shown: &'static str,
     /// The field `type`. It has the ledger's words for deposits and withdrawals.
     pub type_field: &'static str,
-    /// The refunded payment, the hold or the split. For a fee it is its payment, and for a seizure the
+    /// The refunded payment, the hold, the split or the exchange. For a fee it is its payment, and for a seizure the
     /// operation with the order.
     pub belongs_to: Option<PaymentId>,
 }
 
 impl PaymentWords {
     pub fn of(payment: &Payment, receipt: &Receipt) -> Self {
-        let kind = MovementKind::of(payment, receipt.code, receipt.link());
+        Self::of_kind(MovementKind::of(payment, receipt.code, receipt.link()), payment, receipt)
+    }
+
+    /// For an entry in the history of `account`. A dealer's legs are transfers there.
+    pub fn for_account(account: AccountId, payment: &Payment, receipt: &Receipt) -> Self {
+        Self::of_kind(MovementKind::for_account(account, payment, receipt), payment, receipt)
+    }
+
+    fn of_kind(kind: MovementKind, payment: &Payment, receipt: &Receipt) -> Self {
         let movement = movement_word(kind);
         let (shown, belongs_to) = match receipt.link() {
             Some(Link::RefundOf(id)) if kind == MovementKind::Transfer => ("return", Some(id)),
@@ -57,6 +65,8 @@ impl PaymentWords {
             Some(Link::LegOf(id)) => ("split", Some(id)),
             Some(Link::FeeOf(id)) => ("fee", Some(id)),
             Some(Link::SeizedBy(id)) => ("seizure", Some(id)),
+            Some(Link::ExchangeOf(id)) => ("exchange", Some(id)),
+            _ if is_returned_leg(payment, receipt) => ("exchange", None),
             _ if receipt.code == OutcomeCode::Held => ("hold", None),
             _ if receipt.code == OutcomeCode::Voided => ("void", None),
             _ => (movement, None),
@@ -69,6 +79,13 @@ impl PaymentWords {
         };
         Self { kind, movement, shown, type_field, belongs_to }
     }
+}
+
+/// Whether it is a leg of an exchange that comes back. Its receipt has no link, but it is an entry of the payer's
+/// history. The only other such refusal is that of a transfer between customers.
+pub fn is_returned_leg(payment: &Payment, receipt: &Receipt) -> bool {
+    let has_dealer = payment.debit.is_merchant() || payment.credit.is_merchant();
+    has_dealer && receipt.code.is_refused() && !receipt.previous_debit.is_none()
 }
 
 /// The fields `payer_type` and `payee_type`.

@@ -8,6 +8,7 @@ use tributary_client::{
     AccountId, AskError, ChainId, Client, HistoryEntry, Payment, PaymentKind, Position, Receipt,
     TimeMs,
 };
+use tributary_reports::is_returned_leg;
 use tributary_reports::outcome::if_known;
 use utoipa::ToSchema;
 
@@ -60,14 +61,16 @@ impl Caller {
         }
     }
 
-    /// As [`Self::fees_of`], for the receipt of a read. Only a transfer can be refused after its fees are paid.
+    /// As [`Self::fees_of`], for the receipt of a read. Only a transfer or an exchange can be refused after its
+    /// fees are paid.
     pub async fn recorded_fees(
         &self,
         payment: &Payment,
         chain: ChainId,
         receipt: &Receipt,
     ) -> PaidFees {
-        let is_refused = receipt.code.is_refused() && payment.kind != PaymentKind::Transfer;
+        let has_left = payment.kind == PaymentKind::Transfer || is_returned_leg(payment, receipt);
+        let is_refused = receipt.code.is_refused() && !has_left;
         if is_refused || receipt.is_added_leg(payment.id) {
             return PaidFees::default();
         }
@@ -98,11 +101,12 @@ impl Caller {
     ) -> Result<PaymentPolicies, Problem> {
         self.require(Scope::Compliance)?;
         let client = &self.client();
+        let can_cross = Box::pin(can_cross(client, payment, outcome.0)).await?;
         let of_side = |account: AccountId, can_be_tested: bool| async move {
             if !(can_be_tested && client.access().covers(account)) {
                 return Ok::<_, AskError>(None);
             }
-            let place = match payment.kind == PaymentKind::Transfer && account.is_user() {
+            let place = match can_cross && account.is_user() {
                 true => place_of_transfer(client, payment, account, time).await?,
                 false => Some(outcome),
             };
@@ -115,6 +119,17 @@ impl Caller {
             payee: Box::pin(of_side(payment.credit, payment.credit.is_user())).await?,
         })
     }
+}
+
+/// Whether it is a transfer or a leg of an exchange, whose deciding outcome on `chain` can be later than its tests.
+async fn can_cross(client: &Client, payment: &Payment, chain: ChainId) -> Result<bool, AskError> {
+    if !matches!(payment.kind, PaymentKind::Payment | PaymentKind::Payout) {
+        return Ok(payment.kind == PaymentKind::Transfer);
+    }
+    let found = client.outcome_on(chain, payment.id).await?;
+    Ok(found.filter(|it| it.payment == Some(*payment)).is_some_and(|it| {
+        it.receipt.exchange_step().is_some() || is_returned_leg(payment, &it.receipt)
+    }))
 }
 
 async fn read_fees(

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use tributary_client::{
-    AccountClass, AccountId, BlockHeight, ChainId, OutcomeCode, Payment, PaymentFound, TimeMs,
+    AccountId, BlockHeight, ChainId, ExchangeStep, OutcomeCode, Payment, PaymentFound, TimeMs,
     is_remembered,
 };
 
@@ -51,11 +51,17 @@ pub async fn of(
     for (chain, outcome) in in_order {
         story.add_outcome(visit, *chain, outcome).await;
     }
-    let merchant =
-        [payment.debit, payment.credit].into_iter().find(|it| it.class() == AccountClass::Hf);
+    // The accounts whose money this outcome has moved on its chain.
+    let moved: &[_] = match decisive.receipt.exchange_step() {
+        None => &[payment.debit, payment.credit],
+        Some(ExchangeStep::Accepted) => &[payment.credit, payment.debit],
+        Some(ExchangeStep::Credited) => &[payment.credit],
+        Some(ExchangeStep::Arrived | ExchangeStep::Confirmed) => &[],
+    };
+    let merchant = moved.iter().copied().find(|it| it.is_merchant() && visit.may_read(*it));
     let is_settling =
         decisive.receipt.code.is_committed() && *chain != visit.client.genesis().hf_chain();
-    if let Some(merchant) = merchant.filter(|it| is_settling && visit.may_read(*it)) {
+    if let Some(merchant) = merchant.filter(|_| is_settling) {
         story
             .add_settlement(visit, (*chain, decisive.position.height(), decisive.time), merchant)
             .await;
@@ -89,6 +95,11 @@ fn verdict(
                 "The float on chain {chain} is too small, so it waits for money from the merchant’s balance. {next}"
             );
             (Tone::Waiting, "Pending", why)
+        }
+        (OutcomeCode::InTransit, _) if payment.credit.is_merchant() => {
+            let why =
+                "It is a leg of an exchange, which waits for the answer of its payee’s chain.";
+            (Tone::Waiting, "Pending", why.to_owned())
         }
         (OutcomeCode::InTransit, _) => {
             let other = client.chain_of(payment.credit);
@@ -158,6 +169,8 @@ impl Story {
                 if code.is_committed() { "final" } else { "answered" }
             ));
         }
+        remarks
+            .extend(outcome.receipt.exchange_step().map(|_| "as a leg of an exchange".to_owned()));
         remarks.extend(signed_by(visit, chain, height).await);
         let what = match code {
             OutcomeCode::Held => "Made as a hold".to_owned(),

@@ -42,17 +42,20 @@ struct Row {
 
 /// The movement's word, and its value in the column `kind` of CSV.
 pub fn kinds(shop: &Shop<'_>, entry: &HistoryEntry) -> [&'static str; 2] {
-    let words = PaymentWords::of(&entry.payment, &entry.receipt);
-    let is_paid_in =
-        entry.payment.credit == shop.view.account && words.kind != MovementKind::Payment;
+    let words = PaymentWords::for_account(shop.view.account, &entry.payment, &entry.receipt);
+    let is_credited = entry.payment.credit == shop.view.account || entry.receipt.code.is_refused();
+    let is_paid_in = is_credited && words.kind != MovementKind::Payment;
     [words.movement, if is_paid_in { PAID_IN } else { words.movement }]
 }
 
 /// With the line that says how far the marks of refunds reach.
 pub async fn table(shop: &Shop<'_>, entries: Vec<(ChainId, HistoryEntry)>) -> (Table, Markup) {
     let (chains, entries): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
-    let (orders, coverage) = Order::all(shop.visit, entries).await;
-    let has_sales = orders.iter().any(Order::is_sale);
+    let (mut orders, coverage) = Order::all(shop.visit, entries).await;
+    for order in orders.iter_mut().filter(|it| !is_own_sale(shop, it)) {
+        (order.legs, order.refunded) = (Vec::new(), None);
+    }
+    let has_sales = orders.iter().any(|it| is_own_sale(shop, it));
     let is_file = download::is_csv_wanted(shop.visit);
     let columns: &[_] = match (is_file, has_sales) {
         (true, _) => &FILE_COLUMNS,
@@ -67,11 +70,18 @@ pub async fn table(shop: &Shop<'_>, entries: Vec<(ChainId, HistoryEntry)>) -> (T
     (table, orders::reach("Refunds are marked", coverage.filter(|_| has_sales)))
 }
 
+/// A dealer's history has the legs with which it pays the sales of others.
+fn is_own_sale(shop: &Shop<'_>, order: &Order) -> bool {
+    order.is_sale() && order.entry.payment.credit == shop.view.account
+}
+
 impl Row {
     fn new(shop: &Shop<'_>, chain: ChainId, order: Order) -> Self {
         let (payment, view) = (&order.entry.payment, &shop.view);
         let (amount, height) = (Balance::from(payment.amount), order.entry.position.height());
         let (change, other) = match payment.debit == view.account {
+            // A dealer's leg has come back.
+            true if order.entry.receipt.code.is_refused() => (amount, payment.credit),
             true => (amount.negated(), payment.credit),
             false => (amount, payment.debit),
         };
@@ -84,7 +94,8 @@ impl Row {
         let Self { order, other, change, is_settled } = self;
         let on_its_way = (!is_settled).then(|| cell::state(Tone::Waiting, "on its way"));
         let (kind, unusual) = (cell::text(order.kind()), order.refund_mark().or(on_its_way));
-        let usual = cell::state(Tone::Quiet, if order.is_sale() { "paid" } else { "booked" });
+        let usual =
+            cell::state(Tone::Quiet, if is_own_sale(shop, &order) { "paid" } else { "booked" });
         let money = |sum: Amount| cell::money_or_dash(&shop.money(sum));
         vec![
             cell::time(order.entry.time),

@@ -127,7 +127,8 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
     }
     let payments: Vec<_> = rows.iter().map(|it| it.0.entry.payment).collect();
     for ((it, balance), texts) in rows.into_iter().zip(shop.visit.texts(&payments).await) {
-        let kind = cell::text(PaymentWords::of(&it.entry.payment, &it.entry.receipt).movement);
+        let words = PaymentWords::for_account(id, &it.entry.payment, &it.entry.receipt);
+        let kind = cell::text(words.movement);
         let order = cell::payment(&it.entry.payment, &texts);
         table.push([
             cell::text(iso(it.entry.time)[..19].replace('T', " "))

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use dashmap::DashMap;
 use tokio::sync::Mutex;
 use tributary_client::{
-    AccountClass, AccountId, Amount, AskError, Balance, ChainId, Client, HistoryEntry, Position,
+    AccountId, Amount, AskError, Balance, ChainId, Client, HistoryEntry, MovementKind, Position,
     TimeMs,
 };
 use tributary_reports::times::DAY_MS;
@@ -133,14 +133,14 @@ impl Takings {
             let read = self.chains.entry(chain).or_default();
             if last > read.newest && read.gaps.len() < GAPS_MAX {
                 let page = client.history(chain, merchant).take(FIRST_READ_ENTRIES).await?;
-                self.add_newest(chain, &page, now);
+                self.add_newest((merchant, chain), &page, now);
             }
         }
         while begin.elapsed() < WORK_TIME_MAX
             && let Some((chain, before)) = self.next_gap()
         {
             let page = client.history(chain, merchant).before(before).take(READ_ENTRIES).await?;
-            self.fill_gap(chain, &page, now);
+            self.fill_gap((merchant, chain), &page, now);
         }
         self.forget(now);
         let is_read = |it: &(ChainId, Position)| self.chains[&it.0].newest >= it.1;
@@ -162,23 +162,35 @@ impl Takings {
         most.and_then(|(chain, read)| Some((*chain, read.gaps.last()?.end)))
     }
 
-    fn add_newest(&mut self, chain: ChainId, page: &[HistoryEntry], now: TimeMs) {
+    fn add_newest(
+        &mut self,
+        (merchant, chain): (AccountId, ChainId),
+        page: &[HistoryEntry],
+        now: TimeMs,
+    ) {
         let read = self.chains.entry(chain).or_default();
         if let Some(first) = page.first().filter(|first| first.position > read.newest) {
             read.gaps.push(std::mem::replace(&mut read.newest, first.position)..first.position);
-            self.fill_gap(chain, page, now);
+            self.fill_gap((merchant, chain), page, now);
         }
     }
 
     /// `page` goes back from the end of the chain's newest gap. An empty one ends the history.
-    fn fill_gap(&mut self, chain: ChainId, page: &[HistoryEntry], now: TimeMs) {
+    fn fill_gap(
+        &mut self,
+        (merchant, chain): (AccountId, ChainId),
+        page: &[HistoryEntry],
+        now: TimeMs,
+    ) {
         let gaps = &mut self.chains.entry(chain).or_default().gaps;
         let Some(gap) = gaps.pop() else { return };
         let is_new =
             |it: &&HistoryEntry| it.position > gap.start && now.since_ms(it.time) < KEPT_MS;
         gaps.extend(page.last().filter(is_new).map(|oldest| gap.start..oldest.position));
         let entries = page.iter().take_while(is_new);
-        for entry in entries.filter(|it| it.payment.debit.class() == AccountClass::User) {
+        let kind =
+            |it: &HistoryEntry| MovementKind::for_account(merchant, &it.payment, &it.receipt);
+        for entry in entries.filter(|it| kind(it) == MovementKind::Payment) {
             self.add(
                 entry.time.get(),
                 Sum { received: entry.payment.amount.into(), payments: 1 },
@@ -211,7 +223,7 @@ impl Sum {
 #[cfg(test)]
 mod tests {
     use tributary_client::{
-        AssetId, BlockHeight, InstitutionId, OutcomeCode, PaymentDraft, Receipt, Slot,
+        AccountClass, AssetId, BlockHeight, InstitutionId, OutcomeCode, PaymentDraft, Receipt, Slot,
     };
 
     use super::*;
@@ -241,15 +253,16 @@ mod tests {
     #[test]
     fn each_payment_counts_once_however_the_reads_are_cut() {
         let page = |last: u64, length| (1..=last).rev().take(length).map(entry).collect::<Vec<_>>();
+        let history = (entry(1).payment.credit, CHAIN);
         for (length, fills_in_between) in [(1, 0), (3, 1), (7, 2), (100, 0)] {
             let (mut takings, now) = (Takings::default(), entry(40).time);
             let fill = |takings: &mut Takings| {
                 let (_, before) = takings.next_gap()?;
-                takings.fill_gap(CHAIN, &page(before.height().get() - 1, length), now);
+                takings.fill_gap(history, &page(before.height().get() - 1, length), now);
                 Some(())
             };
             for last in [10, 10, 11, 25, 40] {
-                takings.add_newest(CHAIN, &page(last, length), now);
+                takings.add_newest(history, &page(last, length), now);
                 (0..fills_in_between).for_each(|_| _ = fill(&mut takings));
             }
             while fill(&mut takings).is_some() {}

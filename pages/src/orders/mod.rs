@@ -34,6 +34,8 @@ pub struct Order {
     pub legs: Vec<Payment>,
     /// With the refunds that wait. `None` if it is not known, and for no sale.
     pub refunded: Option<Amount>,
+    /// For a leg of an exchange: what its payer has sent, and what its payee gets. Lists read it only for sales.
+    pub exchange: Option<[Payment; 2]>,
 }
 
 impl Order {
@@ -46,7 +48,8 @@ impl Order {
         let mut all: Vec<_> = all.collect();
         for (order, related) in all.iter_mut().zip(related) {
             let is_known = is_covered(coverage, order.entry.time) && !related.is_cut;
-            if order.is_sale() && is_known {
+            // The index does not connect an exchange with its refunds.
+            if order.is_sale() && is_known && !order.is_exchange() {
                 order.refunded = Some(related.refunded());
                 order.legs = related.legs.iter().map(|it| it.payment).collect();
                 order.legs.extend(related.legs.is_empty().then_some(order.entry.payment));
@@ -66,7 +69,7 @@ impl Order {
     pub async fn one(visit: &Visit, entry: HistoryEntry) -> Self {
         let texts = visit.texts(&[entry.payment]).await.pop().unwrap_or_default();
         let mut order = Self::new(visit, entry, texts);
-        if order.is_sale() {
+        if order.is_sale() || order.is_exchange() {
             order.ask_ledger(visit).await;
         }
         order
@@ -77,11 +80,14 @@ impl Order {
         if visit.own_merchant().is_some() && is_seizure(&entry.receipt) {
             entry.receipt.detail = Amount::ZERO;
         }
-        Self { entry, texts, legs: Vec::new(), refunded: None }
+        Self { entry, texts, legs: Vec::new(), refunded: None, exchange: None }
     }
 
     async fn ask_ledger(&mut self, visit: &Visit) {
         let (client, payment) = (&visit.client, self.entry.payment);
+        if self.is_exchange() {
+            return Box::pin(self.ask_for_exchange(visit)).await;
+        }
         self.refunded = client.refunded_if_kept(&payment, self.entry.time).await.ok().flatten();
         self.legs = match self.entry.receipt.link() {
             None | Some(Link::FeeOf(_)) => vec![payment],
@@ -92,10 +98,30 @@ impl Order {
         };
     }
 
-    /// A customer has paid a merchant.
+    async fn ask_for_exchange(&mut self, visit: &Visit) {
+        let (client, leg) = (&visit.client, self.entry.payment);
+        let found = client.exchange(leg.id, None).await.ok();
+        let found = found.filter(|it| it.legs().any(|it| it.payment == leg));
+        self.exchange = found.map(|it| [it.sent(), it.received()]);
+        if let Some([_, received]) = self.exchange.filter(|_| self.is_sale()) {
+            self.refunded =
+                client.refunded_if_kept(&received, self.entry.time).await.ok().flatten();
+            self.legs = vec![leg];
+        }
+    }
+
+    pub fn is_exchange(&self) -> bool {
+        self.entry.receipt.exchange_step().is_some()
+    }
+
+    /// A customer has paid a merchant. Of an exchange, that is only the leg that reaches the merchant.
     pub fn is_sale(&self) -> bool {
         let HistoryEntry { payment, receipt, .. } = &self.entry;
-        payment.kind == PaymentKind::Payment && receipt.code.is_committed() && !is_seizure(receipt)
+        let is_to_dealer = self.is_exchange() && payment.debit.is_user();
+        payment.kind == PaymentKind::Payment
+            && receipt.code.is_committed()
+            && !is_seizure(receipt)
+            && !is_to_dealer
     }
 
     /// The ledger does not mark a marketplace's fee. The largest leg counts as the sale, and the others as shares of it.

@@ -15,7 +15,7 @@ use crate::{cell, frame};
 pub async fn facts(visit: &Visit, order: &Order) -> Vec<(&'static str, Markup)> {
     let payment = &order.entry.payment;
     let role = |account: AccountId, otherwise| match account.class() {
-        _ if payment.debit.class() == payment.credit.class() => otherwise,
+        _ if payment.debit.class() == payment.credit.class() || order.is_exchange() => otherwise,
         AccountClass::User => "Customer",
         AccountClass::Hf => "Merchant",
         _ => otherwise,
@@ -36,6 +36,17 @@ pub async fn facts(visit: &Visit, order: &Order) -> Vec<(&'static str, Markup)> 
         }
         _ => None,
     });
+    if let Some([sent, received]) = &order.exchange {
+        let paid = cell::money(&visit.money(sent.amount, sent.asset).await);
+        let got = cell::money(&visit.money(received.amount, received.asset).await);
+        let (payer, payee) = (visit.party(sent.debit).await, visit.party(sent.credit).await);
+        all.push((
+            "Leg of the exchange",
+            html! { (paid) " from " (payer) ", for " (got) " to " (payee) },
+        ));
+    } else if order.is_exchange() {
+        all.push(("Leg of the exchange", html! { "not known just now" }));
+    }
     all
 }
 
@@ -53,7 +64,8 @@ pub fn figures(visit: &Visit, order: &Order) -> Markup {
         ("Net", money(Some(payment.amount))),
         ("Refunded", money(order.refunded)),
     ];
-    let has_rest = order.refunded.is_some_and(|it| it < payment.amount);
+    // The refund of an exchange needs quotes, which the pages do not ask for.
+    let has_rest = !order.is_exchange() && order.refunded.is_some_and(|it| it < payment.amount);
     html! { @if order.is_sale() {
         div.figures { (frame::facts(&figures)) }
         p.actions { @if has_rest && super::refund::is_allowed(visit, payment) {
@@ -65,13 +77,15 @@ pub fn figures(visit: &Visit, order: &Order) -> Markup {
 /// Refunds, captures, legs and metadata, as far as it has any.
 pub async fn sections(visit: &Visit, order: &Order) -> Markup {
     let (mut found, coverage) = match order.entry.receipt.code {
+        _ if order.is_exchange() => (Vec::new(), None),
         code if order.is_sale() || code == OutcomeCode::Held => {
             related(visit, std::slice::from_ref(&order.entry)).await
         }
         _ => (Vec::new(), None),
     };
     let found = found.pop().unwrap_or_default();
-    let is_refunded = order.refund_mark().is_some() || !found.refunds.is_empty();
+    let is_refunded =
+        order.refund_mark().is_some() && !order.is_exchange() || !found.refunds.is_empty();
     html! {
         @if is_refunded { section {
             h2 { "Refunds" }

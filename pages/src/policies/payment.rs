@@ -39,7 +39,7 @@ pub async fn facts(
         let url = format!("/app/orders?account={}", payment.debit);
         all.push(("Seized by", html! { a href=(url) { "a regulator’s order" } }));
     }
-    if receipt.is_added_leg(payment.id) {
+    if receipt.is_added_leg(payment.id) && receipt.exchange_step().is_none() {
         return all;
     }
     let Ok(applied) = caller.policies_of(payment, (*chain, found.position), found.time).await

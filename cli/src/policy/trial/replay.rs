@@ -5,12 +5,13 @@ use std::ops::Range;
 use std::slice::from_ref;
 
 use tributary_chain::policy::profile::{day_of, month_of};
+use tributary_chain::terms::end_to_end;
 use tributary_client::compliance::{Facts, Profile, ReleasedPolicy, Ruling, Tested};
 use tributary_client::{
-    AccountClass, AccountId, Action, Amount, AssetId, Balance, Link, OutcomeCode, Payment,
-    PaymentId, PaymentKind, TimeMs,
+    AccountClass, AccountId, Action, Amount, AssetId, Balance, ExchangeStep, Link, OutcomeCode,
+    Payment, PaymentId, PaymentKind, TimeMs,
 };
-use tributary_warehouse::{BlockContent, Event, Scope, Stage};
+use tributary_warehouse::{BlockContent, Event, Scope, Stage, exchange_ends};
 
 pub struct Replay {
     policy: ReleasedPolicy,
@@ -19,7 +20,9 @@ pub struct Replay {
     customers: HashMap<AccountId, Customer>,
     /// Refused for their payers, and not yet with their payees.
     stopped: HashSet<PaymentId>,
-    /// The accepted payments of the period. A split is one.
+    /// The first and the last leg of each exchange, under the id of each of them that is still to be tested.
+    exchanges: HashMap<PaymentId, [Payment; 2]>,
+    /// The accepted payments of the period. A split or an exchange is one.
     pub tested: u64,
     /// By the rule's place and the tested account.
     pub findings: BTreeMap<(u8, AccountId), Finding>,
@@ -45,8 +48,8 @@ struct Customer {
 
 impl Replay {
     pub fn new(policy: ReleasedPolicy, scope: Scope, period: Range<TimeMs>) -> Self {
-        let (customers, stopped, findings) = Default::default();
-        Self { policy, scope, period, customers, stopped, tested: 0, findings }
+        let (customers, stopped, exchanges, findings) = Default::default();
+        Self { policy, scope, period, customers, stopped, exchanges, tested: 0, findings }
     }
 
     pub fn add(&mut self, block: &BlockContent) {
@@ -56,6 +59,13 @@ impl Replay {
             if let Some(Link::LegOf(first)) = event.receipt.link() {
                 splits.entry(first).or_default().push(event.payment);
             }
+        }
+        let accepted = block
+            .events
+            .iter()
+            .filter(|it| it.receipt.exchange_step() == Some(ExchangeStep::Accepted));
+        for ends in exchange_ends(accepted.map(|it| (it.payment, it.receipt))).into_values() {
+            self.exchanges.extend(ends.map(|leg| (leg.id, ends)));
         }
         let mut operations = block.operations.iter().peekable();
         for event in &block.events {
@@ -69,6 +79,10 @@ impl Replay {
                 payment.kind = PaymentKind::Payout;
             }
             self.pay(event, legs.map_or(from_ref(&payment), Vec::as_slice));
+            // The last outcome of a leg is its credit, or its return.
+            if !self.exchanges.is_empty() && event.movements().any(|(_, change)| change > 0) {
+                self.exchanges.remove(&payment.id);
+            }
         }
         operations.for_each(|(_, it)| self.operate(&it.action));
     }
@@ -84,29 +98,31 @@ impl Replay {
 
     fn pay(&mut self, event: &Event, legs: &[Payment]) {
         let Event { payment, receipt, time, .. } = *event;
-        let code = receipt.code;
-        let is_accepted = event.stage == Stage::Submitted
+        let (code, step) = (receipt.code, receipt.exchange_step());
+        let is_submitted = event.stage == Stage::Submitted;
+        let is_accepted = (is_submitted || step == Some(ExchangeStep::Accepted))
             && !receipt.replay
             && (code.is_committed() || code.is_pending() || code == OutcomeCode::Held)
             && !matches!(receipt.link(), Some(Link::CaptureOf(_)));
-        self.tested += u64::from(is_accepted && self.period.contains(&time));
+        self.tested += u64::from(is_accepted && is_submitted && self.period.contains(&time));
         let payer = match payment.debit.class() {
             AccountClass::User => Some(Tested::Payer),
             AccountClass::Hf => Some(Tested::Merchant),
             AccountClass::Issuer | AccountClass::Control => None,
         };
-        let mut ruling = payer.filter(|_| is_accepted).map(|it| (it, self.rule_on(it, legs, time)));
+        let mut ruling =
+            payer.filter(|_| is_accepted).map(|it| (it, self.rule_on_event(it, event, legs)));
         let is_stopped = ruling.as_ref().is_some_and(|it| it.1.refusal.is_some());
-        if is_stopped && code.is_pending() {
-            self.stopped.insert(payment.id);
-        }
-        let is_late = !matches!(event.stage, Stage::Submitted | Stage::Leg);
+        let ends = self.exchanges.get(&payment.id).filter(|it| it[0] == payment);
+        let later = ends.map(|it| it[1]).or(code.is_pending().then_some(payment));
+        self.stopped.extend(later.filter(|it| is_stopped && it.credit.is_user()).map(|it| it.id));
+        let is_late = !is_submitted;
         let is_credited =
             payment.credit.is_user() && event.movements().any(|it| it.0 == payment.credit);
         let was_stopped =
             is_late && (is_credited || code.is_refused()) && self.stopped.remove(&payment.id);
         if is_credited && !is_stopped && !was_stopped {
-            let of_payee = self.rule_on(Tested::Payee, legs, time);
+            let of_payee = self.rule_on_event(Tested::Payee, event, legs);
             // Within one chain, the payee's refusal leaves the payer untouched.
             ruling.take_if(|_| of_payee.refusal.is_some());
             self.record(Tested::Payee, legs, time, &of_payee);
@@ -118,6 +134,31 @@ impl Replay {
             let balance = &mut self.customers.entry(account).or_default().balance;
             *balance = balance.saturating_add(change);
         }
+    }
+
+    /// As a chain does, it tests each end of an exchange for its leg and for the payment between both ends.
+    fn rule_on_event(&mut self, tested: Tested, event: &Event, legs: &[Payment]) -> Ruling {
+        let (mut leg, time) = (event.payment, event.time);
+        if event.receipt.exchange_step().is_none() {
+            return self.rule_on(tested, legs, time);
+        }
+        let ends = self.exchanges.get(&leg.id);
+        let whole = ends.filter(|it| it[tested_account(tested, legs).1] == leg);
+        let whole = whole.map(|[first, last]| end_to_end(first, last, &leg));
+        if tested == Tested::Merchant {
+            leg.kind =
+                if leg.credit.is_user() { PaymentKind::Payout } else { PaymentKind::Transfer };
+        }
+        let of_leg = self.rule_on(tested, from_ref(&leg), time);
+        let Some(whole) = whole else { return of_leg };
+        let mut ruling = self.rule_on(tested, from_ref(&whole), time);
+        ruling.refusal = ruling.refusal.or(of_leg.refusal);
+        if of_leg.fee_sum() > ruling.fee_sum() {
+            ruling.fees = of_leg.fees;
+        }
+        ruling.approvals.retain(|it| !of_leg.approvals.contains(it));
+        ruling.approvals.extend(of_leg.approvals);
+        ruling
     }
 
     fn rule_on(&mut self, tested: Tested, legs: &[Payment], time: TimeMs) -> Ruling {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tributary_types::{OutcomeCode, PaymentKind, TimeMs};
+use tributary_types::{ExchangeStep, OutcomeCode, PaymentKind, TimeMs};
 
 use super::changes::Changes;
 use super::entry::Identity;
@@ -87,9 +87,12 @@ impl Database {
     }
 }
 
-/// A customer's payment to a merchant is never pending.
+/// A payment to a merchant is pending only as a leg of an exchange. Its refusal then has no link.
 fn may_decide(event: &Entry) -> bool {
-    event.payment.kind != PaymentKind::Payment && !event.outcome.is_pending()
+    let can_have_waited = event.payment.kind != PaymentKind::Payment
+        || event.outcome.is_refused()
+        || event.receipt.exchange_step() == Some(ExchangeStep::Credited);
+    can_have_waited && !event.outcome.is_pending()
 }
 
 fn identities(entries: &[Entry], is_wanted: fn(&Entry) -> bool) -> Vec<Identity> {

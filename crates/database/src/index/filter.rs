@@ -113,8 +113,8 @@ impl Filter {
 pub(super) fn terms(number: i64, entry: &Entry) -> Vec<(i64, i64)> {
     let row = |hash: i64| (first_term(number) | hash, number);
     if entry.is_decision {
-        // A refund that has waited enters its merchant's history in the block of this event.
-        let is_merchants = entry.payment.debit.class() == AccountClass::Hf;
+        // A refund or a leg that has waited enters a merchant's history in the block of this event.
+        let is_merchants = entry.payment.debit.is_merchant() || entry.payment.credit.is_merchant();
         let hash = is_merchants.then_some(entry.payment.reference).and_then(reference_hash);
         return hash.into_iter().map(row).collect();
     }

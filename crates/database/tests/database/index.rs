@@ -9,8 +9,8 @@ use tributary_database::index::{
 use tributary_types::OutcomeCode::{AwaitingFunds, Committed, Held, InsufficientFunds, Voided};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, Amount, AssetId, BlockHeight, ChainId, InstitutionId, Link,
-    OutcomeCode, PaymentId, PaymentKind, Position, Receipt, Reference, Slot, TimeMs,
+    AccountClass, AccountId, Amount, AssetId, BlockHeight, ChainId, ExchangeStep, InstitutionId,
+    Link, OutcomeCode, PaymentId, PaymentKind, Position, Receipt, Reference, Slot, TimeMs,
 };
 
 const CHAIN: ChainId = ChainId::new(1);
@@ -315,6 +315,35 @@ fn later_events_change_holds_and_pending_payments_until_a_restore_loses_them() {
         let expired = index.database.expired_holds(ExpiryPlace::default(), 9).await.unwrap();
         assert_eq!(heights(&expired), [3, 1]);
         check_retention(index).await;
+    });
+}
+
+#[test]
+fn the_first_leg_of_an_exchange_is_one_entry_that_becomes_final() {
+    crate::on_both(async |database: Database| {
+        let mut index = Index::begin(database).await;
+        let leg = |first, height, code, detail| {
+            let mut entry = event(height, 5, code, detail);
+            (entry.payment.id, entry.payment.reference) = (id(first), reference(first));
+            entry
+        };
+        let sent =
+            |it| leg(it, it, OutcomeCode::InTransit, ExchangeStep::Accepted.to_detail(id(it)));
+        index.append(&[sent(1), sent(2), sent(3)]).await;
+        let credited = leg(1, 4, Committed, ExchangeStep::Credited.to_detail(id(1)));
+        index.append(&[credited, leg(2, 5, OutcomeCode::CreditAccountFrozen, Amount::ZERO)]).await;
+        for (status, first) in [(Status::Committed, 1), (Status::Refused, 2), (Status::Pending, 3)]
+        {
+            assert_eq!(index.with(status).await, [first]);
+        }
+        // The dealer's history has the credit in the later block.
+        let filter = Filter {
+            merchant: Some(credited.payment.credit),
+            references: vec![reference(1)],
+            has_decisions: true,
+            ..Filter::default()
+        };
+        assert_eq!(heights(&index.list(&filter).await), [1, 4]);
     });
 }
 

@@ -8,6 +8,7 @@ use std::io::{self, Write};
 use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wall_clock};
 
 use super::{Line, Summary, TEXTS_MISSING, WriteError, Writer};
+use crate::OtherEnd;
 use crate::texts::printable;
 use crate::times::iso;
 use crate::xml::{DIGITS_MAX, Xml, check_currency};
@@ -40,6 +41,24 @@ impl<W: Write> Camt<W> {
         self.amount(of, minor)?;
         self.0.text("Dt/DtTm", &iso(at))?;
         self.0.close("Bal")
+    }
+
+    /// Both amounts of an exchange, if the schema can express the other one.
+    fn amounts(&mut self, summary: &Summary, line: &Line) -> io::Result<()> {
+        let Some(OtherEnd { amount, asset: Some(asset), .. }) = &line.other_end else {
+            return Ok(());
+        };
+        if check_currency("camt.053", asset).is_err()
+            || amount.minor().to_string().len() > DIGITS_MAX
+        {
+            return Ok(());
+        }
+        self.0.open("AmtDtls/TxAmt")?;
+        self.0.amount("Amt", line.movement.change, &summary.asset)?;
+        self.0.close("TxAmt")?;
+        self.0.open("CntrValAmt")?;
+        self.0.amount("Amt", amount.minor(), asset)?;
+        self.0.close("AmtDtls/CntrValAmt")
     }
 
     fn texts(&mut self, line: &Line) -> io::Result<()> {
@@ -104,10 +123,14 @@ impl<W: Write> Writer for Camt<W> {
         self.0.text("EndToEndId", if reference.is_empty() { "NOTPROVIDED" } else { &reference })?;
         self.0.text("TxId", &payment_id(payment.id))?;
         self.0.close("Refs")?;
+        self.amounts(summary, line)?;
         let party = if movement.change.is_negative() { "Cdtr" } else { "Dbtr" };
         self.0.open("RltdPties")?;
         self.0.text(&format!("{party}/Pty/Nm"), &line.counterparty)?;
         self.0.text(&format!("{party}Acct/Id/Othr/Id"), &account_id(movement.counterparty))?;
+        if let Some(end) = &line.other_end {
+            self.0.text(&format!("Ultmt{party}/Pty/Nm"), &end.label)?;
+        }
         self.0.close("RltdPties")?;
         self.texts(line)?;
         self.0.close("Ntry/NtryDtls/TxDtls")

@@ -22,11 +22,11 @@ const GROUP_ROWS: usize = 16_384;
 const GROUP_BYTES: usize = 8 << 20;
 /// Sixteen bytes hold 38 digits. A balance on the way is a sum of up to five checked amounts.
 const DIGITS_MAX: usize = 37;
-const COLUMNS: [&str; 14 + Line::TEXT_COLUMNS.len()] = {
+const COLUMNS: [&str; 14 + Line::LAST_COLUMNS.len()] = {
     let mut all = ["balance"; _];
     all[13] = "movement";
     all.split_at_mut(12).0.copy_from_slice(Line::COLUMNS);
-    all.split_at_mut(14).1.copy_from_slice(&Line::TEXT_COLUMNS);
+    all.split_at_mut(14).1.copy_from_slice(&Line::LAST_COLUMNS);
     all
 };
 
@@ -40,6 +40,8 @@ pub struct Parquet<W: Write + Send> {
 enum Column {
     Time(Vec<i64>),
     Amount(Vec<FixedLenByteArray>),
+    /// The values that are there, and for each row 1 if it has one and else 0.
+    OptionalAmount(Vec<FixedLenByteArray>, Vec<i16>),
     Text(Vec<ByteArray>),
 }
 
@@ -49,12 +51,16 @@ impl<W: Write + Send> Parquet<W> {
         let columns = COLUMNS.map(|name| match name {
             "time" => Column::Time(Vec::new()),
             "amount" | "balance" => Column::Amount(Vec::new()),
+            "exchange_amount" => Column::OptionalAmount(Vec::new(), Vec::new()),
             _ => Column::Text(Vec::new()),
         });
         let fields = COLUMNS.iter().zip(&columns).map(|(name, column)| match column {
             Column::Time(_) => format!("required int64 {name} (TIMESTAMP(MILLIS,true));"),
             Column::Amount(_) => {
                 format!("required fixed_len_byte_array(16) {name} (DECIMAL(38,0));")
+            }
+            Column::OptionalAmount(..) => {
+                format!("optional fixed_len_byte_array(16) {name} (DECIMAL(38,0));")
             }
             Column::Text(_) => format!("required binary {name} (STRING);"),
         });
@@ -75,9 +81,15 @@ impl<W: Write + Send> Parquet<W> {
         let mut group = self.file.next_row_group()?;
         for column in &mut self.columns {
             match column {
-                Column::Time(values) => write::<Int64Type, W>(&mut group, values)?,
-                Column::Amount(values) => write::<FixedLenByteArrayType, W>(&mut group, values)?,
-                Column::Text(values) => write::<ByteArrayType, W>(&mut group, values)?,
+                Column::Time(values) => write::<Int64Type, W>(&mut group, values, None)?,
+                Column::Amount(values) => {
+                    write::<FixedLenByteArrayType, W>(&mut group, values, None)?
+                }
+                Column::OptionalAmount(values, levels) => {
+                    let levels = std::mem::take(levels);
+                    write::<FixedLenByteArrayType, W>(&mut group, values, Some(&levels))?;
+                }
+                Column::Text(values) => write::<ByteArrayType, W>(&mut group, values, None)?,
             }
         }
         group.close().map(drop)
@@ -87,10 +99,16 @@ impl<W: Write + Send> Parquet<W> {
 fn write<T: DataType, W: Write + Send>(
     group: &mut SerializedRowGroupWriter<'_, W>,
     values: &mut Vec<T::T>,
+    levels: Option<&[i16]>,
 ) -> Result<()> {
     let mut column = group.next_column()?.expect("the schema was made of the same columns");
-    column.typed::<T>().write_batch(&std::mem::take(values), None, None)?;
+    column.typed::<T>().write_batch(&std::mem::take(values), levels, None)?;
     column.close()
+}
+
+fn decimal(minor: &str) -> io::Result<FixedLenByteArray> {
+    let minor: i128 = minor.parse().map_err(io::Error::other)?;
+    Ok(minor.to_be_bytes().to_vec().into())
 }
 
 impl<W: Write + Send> Writer for Parquet<W> {
@@ -101,14 +119,16 @@ impl<W: Write + Send> Writer for Parquet<W> {
     fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let cells = line.cells().into_iter().map(crate::Cell::into_plain);
         let cells = cells.chain([balance.to_string(), line.words.movement.to_owned()]);
-        let cells = cells.chain(line.text_cells().into_iter().map(crate::Cell::into_plain));
+        let cells = cells.chain(line.last_cells().into_iter().map(crate::Cell::into_plain));
         for (column, text) in self.columns.iter_mut().zip(cells) {
             self.bytes += text.len();
             match column {
                 Column::Time(values) => values.push(line.movement.entry.time.get().cast_signed()),
-                Column::Amount(values) => {
-                    let minor: i128 = text.parse().map_err(io::Error::other)?;
-                    values.push(minor.to_be_bytes().to_vec().into());
+                Column::Amount(values) => values.push(decimal(&text)?),
+                Column::OptionalAmount(_, levels) if text.is_empty() => levels.push(0),
+                Column::OptionalAmount(values, levels) => {
+                    values.push(decimal(&text)?);
+                    levels.push(1);
                 }
                 Column::Text(values) => values.push(text.into_bytes().into()),
             }

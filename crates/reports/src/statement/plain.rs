@@ -43,6 +43,10 @@ impl<W: Write> Writer for Table<W> {
             &shown_reference(&entry.payment, &line.texts),
             &line.counterparty,
         ])?;
+        if let Some(end) = &line.other_end {
+            let way = if line.movement.change.is_negative() { "to" } else { "from" };
+            self.row(["", "", "", "", &format!("{} {way} {}", end.amount, end.label), ""])?;
+        }
         let Some(description) = &line.texts.description else { return Ok(()) };
         self.row(["", "", "", "", &printable(description.as_str()), ""])
     }
@@ -97,7 +101,7 @@ impl<W: Write> Csv<W> {
             _ => String::new(),
         });
         let cells = cells.map(Cell::from).chain(cells![of.money(minor), of.height.to_string(), ""]);
-        self.row(cells, Line::TEXT_COLUMNS.map(|_| Cell::from("")).into())
+        self.row(cells, Line::LAST_COLUMNS.map(|_| Cell::from("")).into())
     }
 }
 
@@ -105,13 +109,13 @@ impl<W: Write> Writer for Csv<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
         let header = Line::COLUMNS.iter().copied().map(Cell::from);
         let header = header.chain(cells!["balance", "as_of_height", "movement"]);
-        self.row(header, Line::TEXT_COLUMNS.map(Cell::from).into())?;
+        self.row(header, Line::LAST_COLUMNS.map(Cell::from).into())?;
         self.balance(summary, "opening_balance", summary.period.start, summary.opening)
     }
 
     fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let more = cells![summary.money(balance), "", line.words.movement];
-        self.row(line.cells().into_iter().chain(more), line.text_cells())
+        self.row(line.cells().into_iter().chain(more), line.last_cells())
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use futures_util::future::try_join_all;
 use tributary_client::{
     AccountClass, AccountId, AccountStatement, AskError, Balance, CustomerStatement, Movement,
     StatementError, TimeMs,
@@ -10,10 +11,13 @@ use tributary_database::Database;
 use tributary_database::texts::Texts;
 
 use super::{Summary, Sums, WriteError};
+use crate::line::read_other_end;
 use crate::{Labels, Line, texts};
 
 /// The texts and names of so many movements are read together.
 const PAGE_MOVEMENTS: usize = 500;
+/// The exchanges of so many movements are read at a time.
+const EXCHANGE_READS_MAX: usize = 16;
 
 #[derive(Clone)]
 pub struct TextSource {
@@ -94,8 +98,17 @@ impl Source {
         {
             page.push(next);
         }
-        let (payments, parties): (Vec<_>, Vec<_>) =
+        let mut other_ends = Vec::with_capacity(page.len());
+        for some in page.chunks(EXCHANGE_READS_MAX) {
+            let mut reads = Vec::new();
+            for (movement, _) in some {
+                reads.push(read_other_end(self.labels.client(), movement));
+            }
+            other_ends.extend(try_join_all(reads).await?);
+        }
+        let (payments, mut parties): (Vec<_>, Vec<_>) =
             page.iter().map(|(it, _)| (it.entry.payment, it.counterparty)).unzip();
+        parties.extend(other_ends.iter().flatten().map(|it| it.0));
         self.labels.prefetch(&parties).await;
         let all: Vec<Texts> = match &self.texts {
             None => payments.iter().map(|it| Texts::of_block(&it.reference)).collect(),
@@ -108,10 +121,10 @@ impl Source {
         let with_metadata = self.texts.as_ref().is_some_and(|it| it.with_metadata);
         let is_behind = self.texts.as_ref().is_some_and(|it| it.is_behind);
         let mut lines = Vec::with_capacity(page.len());
-        for ((movement, balance), texts) in page.into_iter().zip(all) {
+        for (((movement, balance), texts), other_end) in page.into_iter().zip(all).zip(other_ends) {
             let is_hash =
                 texts == Texts::default() && movement.entry.payment.reference.0 != [0; 16];
-            let mut line = Line::of(&mut self.labels, movement).await?;
+            let mut line = Line::with_other_end(&mut self.labels, movement, other_end).await?;
             line.texts = Texts { metadata: texts.metadata.filter(|_| with_metadata), ..texts };
             line.texts.is_missing |= is_behind && is_hash || self.labels.lacks_names();
             lines.push((line, balance));
