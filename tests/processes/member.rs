@@ -2,7 +2,7 @@
 //! each once, and it raises an alarm only if they differ from the proved balances.
 
 mod alarms;
-mod observer;
+pub mod observer;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -29,7 +29,7 @@ fn options() -> Vec<&'static str> {
 }
 
 /// Waits until the warehouse has all blocks that the chains have now.
-fn wait_for_rows(cluster: &Cluster) {
+pub fn wait_for_rows(cluster: &Cluster) {
     let heights = |status: &Value| -> BTreeMap<_, _> {
         let chains = status["chains"].as_array().into_iter().flatten();
         chains.map(|it| (it["chain"].as_u64(), it["height"].as_u64().expect("a height"))).collect()
@@ -44,7 +44,7 @@ fn wait_for_rows(cluster: &Cluster) {
 
 /// The result of `warehouse sql` as CSV, without its header.
 #[track_caller]
-fn sql(cluster: &Cluster, options: &[&str], query: &str) -> String {
+pub fn sql(cluster: &Cluster, options: &[&str], query: &str) -> String {
     let result = cluster.run(&[&["--output", "csv", "warehouse", "sql", query], options].concat());
     Vec::from_iter(result.lines().skip(1)).join("\n")
 }
