@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_transport::messages::{Miss, ask};
@@ -81,10 +81,20 @@ impl Subscription {
             queue: sender.clone(),
             shared: Arc::clone(&shared),
         };
-        let all: Vec<_> = client.routers().for_messages.all().iter().map(fetcher).collect();
-        let first = join_all(all.iter().map(|it| it.fetch(false))).await;
-        first.into_iter().reduce(Result::or).unwrap_or(Err(Miss::Lost)).map_err(not_taken)?;
-        Ok(Self { queue, _fetchers: all.into_iter().map(Fetcher::run).collect() })
+        // Each goes on at once. A router forgets a subscriber that waits for a silent one meanwhile.
+        let (mut fetchers, mut first) = (JoinSet::new(), Vec::new());
+        for fetcher in client.routers().for_messages.all().iter().map(fetcher) {
+            let (tell, told) = oneshot::channel();
+            first.push(async { told.await.unwrap_or(Err(Miss::Lost)) });
+            fetchers.spawn(async move {
+                // If the caller has left, this task is about to be ended.
+                drop(tell.send(fetcher.fetch(false).await));
+                fetcher.run().await;
+            });
+        }
+        let first = join_all(first).await.into_iter().reduce(Result::or);
+        first.unwrap_or(Err(Miss::Lost)).map_err(not_taken)?;
+        Ok(Self { queue, _fetchers: fetchers })
     }
 
     /// Waits for the next message whose sender still waits. It is safe to cancel.
