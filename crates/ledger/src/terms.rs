@@ -31,7 +31,7 @@ use crate::execute::block::Block;
 use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::{ChainState, Ledger};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, ensure};
 use crate::resharding::Item;
 use crate::sealed::Read;
 use crate::state::Core;
@@ -47,17 +47,7 @@ impl Ledger {
         terms: &Terms,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
-        let version = &self.core.rules.version;
-        if !version.has_terms
-            || terms.has_key_alias() && !version.has_key_aliases
-            || terms.document.is_some() && !version.has_documents
-            || terms.joint_signature.is_some() && !version.has_signers
-            || terms.are_for_policies() && !version.has_compliance
-            || terms.purpose.is_split_capture() && !version.has_split_captures
-            || terms.purpose.exchange().is_some() && !version.has_exchanges
-        {
-            return Err(OutcomeCode::Malformed.into());
-        }
+        ensure(self.core.knows(terms), OutcomeCode::Malformed)?;
         let (payment, content) = (context.payment, terms.content(context.record));
         let (debit, credit) = terms.parties(payment);
         let scope = |hash| KeyScope { institution: context.institution, debit, credit, hash };
@@ -209,6 +199,19 @@ impl Ledger {
 }
 
 impl Core {
+    /// Whether the chain's rules have all that these terms ask for.
+    #[inline]
+    fn knows(&self, terms: &Terms) -> bool {
+        let version = &self.rules.version;
+        version.has_terms
+            && (version.has_key_aliases || !terms.has_key_alias())
+            && (version.has_documents || terms.document.is_none())
+            && (version.has_signers || terms.joint_signature.is_none())
+            && (version.has_compliance || !terms.are_for_policies())
+            && (version.has_split_captures || !terms.purpose.is_split_capture())
+            && (version.has_exchanges || terms.purpose.exchange().is_none())
+    }
+
     /// Adds every read of sealed pages that the payments of a batch can need.
     pub(crate) fn add_reads_of(&self, batch: &Batch, reads: &mut Vec<Read>) {
         for entry in &batch.terms {
