@@ -321,6 +321,7 @@ fn queries() -> Vec<Query> {
         Query::Records { before: Some(3), limit: 5 },
         Query::ProveRecord(crate::samples::subject()),
         Query::ProveDocument(id),
+        Query::ProveExchange(id),
         Query::Clearing(tributary_ledger::clearing::ClearingQuery::Schemes),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {
