@@ -153,12 +153,21 @@ impl Submission {
     /// A chain that answers `float_too_low` asks for the float, so the same request can succeed a moment later.
     async fn submit_alone(&self, client: &Client, deadline: Instant) -> ResultWithCause {
         let (mut client, end) = (client.clone(), deadline.min(Instant::now() + FLOAT_WAIT_MAX));
+        let mut may_execute = None;
         loop {
             let result = client.submit_with_causes(from_ref(self)).await.remove(0);
+            // A validator can still execute an earlier attempt, whatever kept this one from its chain.
+            let result = match (result, may_execute.take()) {
+                (Err(failure), Some(earlier)) if failure.passing_cause.is_none() => {
+                    return Err(earlier);
+                }
+                (result, _) => result,
+            };
             let code = result.as_ref().map_or_else(|it| it.code(), |it| Some(it.receipt.code));
             if code != Some(OutcomeCode::FloatTooLow) || Instant::now() + FLOAT_PAUSE >= end {
                 return result;
             }
+            may_execute = result.err();
             sleep(FLOAT_PAUSE).await;
             let left = deadline.saturating_duration_since(Instant::now());
             client = client.with_deadline(left.max(WAIT_MIN));

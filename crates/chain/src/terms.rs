@@ -13,7 +13,10 @@ use tributary_types::{
     TimeMs, canonical,
 };
 
-pub use self::exchange::{ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, end_to_end};
+pub use self::exchange::{
+    ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, by_accounts, end_to_end,
+    tested_for_payee, tested_for_payer,
+};
 use crate::certificate::Certificate;
 use crate::header::Header;
 use crate::merkle::{MerklePath, TreeCommitment};

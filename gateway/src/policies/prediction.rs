@@ -4,8 +4,7 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use tributary_client::compliance::{Restriction, RuleId, Ruling};
 use tributary_client::{
-    AccountId, Amount, AskError, Client, Hash, OutcomeCode, Payment, PaymentKind, PublicKey,
-    Request, Signers, wall_clock,
+    AccountId, Amount, AskError, Client, Hash, OutcomeCode, PublicKey, Request, Signers, wall_clock,
 };
 use utoipa::ToSchema;
 
@@ -45,9 +44,8 @@ pub struct Prediction {
 
 impl Prediction {
     pub async fn read(caller: &Caller, request: &Request) -> Result<Self, AskError> {
-        if let Some(terms) = request.terms().purpose.exchange() {
-            let dealer = terms.quotes[0].quote.takes.account;
-            return Box::pin(Self::of_exchange(caller, request.sent(), dealer)).await;
+        if request.terms().purpose.exchange().is_some() {
+            return Box::pin(Self::of_exchange(caller, request)).await;
         }
         let (payer, payee) = (request.payment().debit, request.payment().credit);
         let of_payer = ruling(caller, payer, request).await?;
@@ -69,25 +67,10 @@ impl Prediction {
         })
     }
 
-    /// The payer is tested for the whole payment and for its leg with the first dealer, and pays the higher fees.
-    async fn of_exchange(
-        caller: &Caller,
-        sent: Payment,
-        dealer: AccountId,
-    ) -> Result<Self, AskError> {
-        let kind = PaymentKind::between(sent.debit, dealer);
-        let of_leg = Request::from(Payment { kind, credit: dealer, ..sent });
-        let of_leg = ruling(caller, sent.debit, &of_leg).await?;
-        let mut payer = ruling(caller, sent.debit, &sent.into()).await?;
-        if of_leg.fee_sum() > payer.fee_sum() {
-            payer.fees = of_leg.fees;
-        }
-        payer.refusal = payer.refusal.or(of_leg.refusal);
-        for approval in of_leg.approvals {
-            if payer.approvals.iter().all(|it| it.0 != approval.0) {
-                payer.approvals.push(approval);
-            }
-        }
+    /// Only the payer's side: the record names a dealer, and the payee can be on another chain.
+    async fn of_exchange(caller: &Caller, request: &Request) -> Result<Self, AskError> {
+        let sent = request.sent();
+        let payer = ruling(caller, sent.debit, request).await?;
         let restriction = match caller.require(Scope::Read) {
             Ok(()) => restriction(caller, sent.debit).await?,
             Err(_) => Restriction::default(),

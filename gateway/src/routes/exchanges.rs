@@ -283,12 +283,17 @@ async fn read(caller: &Caller, proof: &ExchangeProof) -> Result<Exchange, Proble
         let currency = caller.currency(leg.payment.asset).await?;
         legs.push(Payment::recorded(&leg.payment, currency, &leg.receipt, header.time));
     }
-    caller.fill(legs.iter_mut().collect()).await;
+    // A key that can only pay learns what the reply to its payment would have told.
+    let may_read = caller.only_merchant().is_ok();
+    if may_read {
+        caller.fill(legs.iter_mut().collect()).await;
+    }
     let (first, last) = (&proof.first.payment, &proof.last.payment);
     let submitted = legs[if first.id == proof.id() { 0 } else { legs.len() - 1 }].clone();
     let fees = caller.fees_of(first, Some(header.chain)).await;
     let exchange = Exchange::new(&submitted, conversion(caller, first, last).await?, legs, fees);
-    Ok(Exchange { amount_refunded: amount_refunded(caller, proof).await?, ..exchange })
+    let amount_refunded = if may_read { amount_refunded(caller, proof).await? } else { None };
+    Ok(Exchange { amount_refunded, ..exchange })
 }
 
 /// Adds the next step. `sent` has the payer and the payee.

@@ -112,6 +112,11 @@ impl Submission {
         {
             let problem = self.with_url(not_final(cause));
             let problem = match failure.code() {
+                Some(
+                    OutcomeCode::QuoteExpired
+                    | OutcomeCode::QuoteInvalid
+                    | OutcomeCode::DealerUnavailable,
+                ) => problem.and("you can take a new quote for that").at("quote"),
                 Some(code) => self.with_field(problem, code),
                 None => problem,
             };

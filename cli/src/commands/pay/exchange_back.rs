@@ -124,7 +124,8 @@ impl ExchangeBack<'_> {
         let sent = Payment { id: first.id(), ..first.sent() };
         let fits = (sent.id, sent.debit, sent.credit) == (id, paid.credit, paid.debit)
             && self.amount.is_none_or(|it| it == sent.amount)
-            && sent.amount <= self.exchange.refunded;
+            && (self.before.unwrap_or_default().checked_add(sent.amount))
+                .is_some_and(|it| it <= self.exchange.refunded);
         let leg = if sent.debit.is_user() { &first.first } else { &first.last };
         let header = &first.block.header;
         let position =

@@ -201,7 +201,7 @@ impl Conditions {
             && exceeds(&facts.amount, &self.amount_above)
             && exceeds(&facts.today, &self.today_above)
             && exceeds(&facts.month, &self.month_above)
-            && self.kinds.has(facts.legs[0].kind)
+            && (self.kinds.has(facts.legs[0].kind) || facts.legs.len() > 1)
             && exceeds(&facts.balance, &self.balance_above)
             && self.balance_below.is_none_or(|least| facts.balance < least)
             && (self.tags.is_empty() || !facts.tags.is_empty())
@@ -216,7 +216,8 @@ impl Conditions {
             listed.is_empty() || listed.contains(&account.institution())
         };
         let fits_payee = |leg: &Payment| {
-            self.between_institutions != Some(leg.debit.has_sponsor_of(leg.credit))
+            self.kinds.has(leg.kind)
+                && self.between_institutions != Some(leg.debit.has_sponsor_of(leg.credit))
                 && lists(&self.payee_institutions, leg.credit)
         };
         facts.legs.iter().any(fits_payee)

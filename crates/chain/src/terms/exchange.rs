@@ -127,6 +127,32 @@ pub fn end_to_end(first: &Payment, last: &Payment, leg: &Payment) -> Payment {
     Payment { kind, debit, credit, ..*leg }
 }
 
+/// What the payer's rules see: the whole exchange, and its own leg. They apply as to the legs of a split, so the second
+/// has no amount.
+#[must_use]
+pub fn tested_for_payer(first: &Payment, last: &Payment) -> [Payment; 2] {
+    [end_to_end(first, last, first), Payment { amount: Amount::ZERO, ..by_accounts(first) }]
+}
+
+/// What the rules of a customer who is paid see, one after the other: its own leg, and the whole exchange. Only the
+/// first amount of a refund is bounded, so neither is a refund.
+#[must_use]
+pub fn tested_for_payee(payer: AccountId, last: &Payment) -> [Payment; 2] {
+    let kind = if payer.is_user() { PaymentKind::Transfer } else { PaymentKind::Payout };
+    [by_accounts(last), Payment { kind, debit: payer, ..*last }]
+}
+
+/// The leg with the kind of a plain payment between its accounts. Its own kind is what its customer or shop expects.
+#[must_use]
+pub const fn by_accounts(leg: &Payment) -> Payment {
+    let kind = match (leg.debit.is_user(), leg.credit.is_user()) {
+        (true, _) => PaymentKind::Payment,
+        (false, true) => PaymentKind::Payout,
+        (false, false) => PaymentKind::Transfer,
+    };
+    Payment { kind, ..*leg }
+}
+
 impl ProvedExchange {
     /// The exchange as the payment that its payee has received. `None` unless the records are two committed legs of
     /// one exchange that a customer has paid. It verifies no proof.

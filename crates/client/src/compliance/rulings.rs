@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::policy::ruling::FEES_MAX;
-use tributary_chain::terms::end_to_end;
+use tributary_chain::terms::{tested_for_payee, tested_for_payer};
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -68,31 +68,21 @@ impl Compliance<'_> {
         self.ruling_on_legs(account, legs).await
     }
 
-    /// A chain tests each end for the whole exchange and for its own leg, and takes the higher fees of the two.
+    /// A chain tests each end for the whole exchange and for its own leg.
     async fn ruling_on_exchange(
         self,
         account: AccountId,
         first: &Payment,
         last: &Payment,
     ) -> Result<Option<Ruling>, AskError> {
-        let mut leg = if account == first.debit { *first } else { *last };
-        let whole = end_to_end(first, last, &leg);
-        if account == first.debit && !account.is_user() {
-            leg.kind = PaymentKind::Transfer;
+        if account == first.debit {
+            return self.ruling_on_legs(account, tested_for_payer(first, last).into()).await;
         }
-        let of_whole = self.ruling_on_legs(account, vec![whole]).await?;
-        Ok(match (of_whole, self.ruling_on_legs(account, vec![leg]).await?) {
-            (Some(one), Some(mut other)) => {
-                other.approvals.retain(|it| !one.approvals.contains(it));
-                Some(Ruling {
-                    refusal: one.refusal.or(other.refusal),
-                    needs_totals: one.needs_totals || other.needs_totals,
-                    fees: if other.fee_sum() > one.fee_sum() { other.fees } else { one.fees },
-                    approvals: [one.approvals, other.approvals].concat(),
-                })
-            }
-            (one, other) => one.or(other),
-        })
+        let [own_leg, whole] = tested_for_payee(first.debit, last);
+        match self.ruling_on_legs(account, vec![own_leg]).await? {
+            refused @ Some(Ruling { refusal: Some(_), .. }) => Ok(refused),
+            _ => self.ruling_on_legs(account, vec![whole]).await,
+        }
     }
 
     async fn ruling_on_legs(

@@ -7,9 +7,9 @@
 use std::slice::from_ref;
 
 use tributary_chain::policy::rule::Tested;
-use tributary_chain::terms::end_to_end;
+use tributary_chain::terms::{by_accounts, tested_for_payee, tested_for_payer};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, TimeMs};
+use tributary_types::{AccountId, OutcomeCode, TimeMs};
 
 use super::checks::{Checked, Tests, refuse};
 use crate::execute::block::Block;
@@ -30,21 +30,15 @@ impl UserChain {
         let ([first, .., last], false) = (legs, core.compliance.policies().is_empty()) else {
             return Ok(None);
         };
-        // As for a split, each owner's highest fee counts. The second payment has no amount, so none counts twice.
-        let rule_on = |one: Payment, other: Payment| {
-            let both = [one, Payment { amount: Amount::ZERO, ..other }];
-            match payer {
-                Some(row) => self.rule_on(core, block.time, Tested::Payer, &both, row),
-                None => (core.rule_on_merchant(&both), None),
-            }
+        let both = tested_for_payer(first, last);
+        let (ruling, periods) = match payer {
+            Some(row) => self.rule_on(core, block.time, Tested::Payer, &both, row),
+            None => (core.rule_on_merchant(&both), None),
         };
-        let (whole, own_leg) = (end_to_end(first, last, first), as_tested(first));
-        let ((mut ruling, periods), (of_leg, _)) =
-            (rule_on(whole, own_leg), rule_on(own_leg, whole));
         let shown = |it: Refusal| if payer.is_some() { it } else { it.code.into() };
-        refuse(ruling.refusal.or(of_leg.refusal), OutcomeCode::PolicyRefused).map_err(shown)?;
+        refuse(ruling.refusal, OutcomeCode::PolicyRefused).map_err(shown)?;
         for leg in &legs[1..] {
-            let of_dealer = core.rule_on_merchant(from_ref(&as_tested(leg)));
+            let of_dealer = core.rule_on_merchant(from_ref(&by_accounts(leg)));
             let is_free = of_dealer.refusal.is_none() && of_dealer.approvals.is_empty();
             ensure(is_free, OutcomeCode::DealerUnavailable)?;
         }
@@ -52,7 +46,6 @@ impl UserChain {
             Some(row) => self.check_exchange_payee(core, block.time, (first.debit, last), row)?,
             None => None,
         };
-        ruling.approvals.extend(of_leg.approvals);
         core.check_approvals(context, &ruling.approvals, block.time).map_err(shown)?;
         if let Some(payer) = payer.filter(|_| !ruling.fees.is_empty()) {
             let fees = self.check_fees(core, block, context, (payer, from_ref(first)), &ruling)?;
@@ -72,20 +65,8 @@ impl UserChain {
         (payer, last): (AccountId, &Payment),
         row: u32,
     ) -> Checked {
-        // Only the first amount of a refund is bounded, so the payee's rules see none.
-        let kind = if payer.is_user() { PaymentKind::Transfer } else { PaymentKind::Payout };
-        let whole = Payment { kind, debit: payer, ..*last };
-        let checked = self.check_payee(core, time, &as_tested(last), row);
+        let [own_leg, whole] = tested_for_payee(payer, last);
+        let checked = self.check_payee(core, time, &own_leg, row);
         checked.and_then(|_| self.check_payee(core, time, &whole, row)).map_err(|it| it.code.into())
     }
-}
-
-/// A leg has the kind that its customer or shop expects. A dealer's rules go by the accounts.
-fn as_tested(leg: &Payment) -> Payment {
-    let kind = match (leg.debit.is_user(), leg.credit.is_user()) {
-        (true, _) => PaymentKind::Payment,
-        (false, true) => PaymentKind::Payout,
-        (false, false) => PaymentKind::Transfer,
-    };
-    Payment { kind, ..*leg }
 }

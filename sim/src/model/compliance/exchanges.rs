@@ -19,10 +19,9 @@ impl Chain {
     ) -> Result<Passed, Refused> {
         let told = |it: Refused| if whole.debit.is_user() { it } else { it.code.into() };
         // As legs of a split, of which only the first has an amount.
-        let (own, amount) = (by_accounts(&legs[0]), Amount::ZERO);
-        let rulings = [(*whole, own), (own, *whole)]
-            .map(|(one, other)| self.rule_on_payer(&[one, Payment { amount, ..other }]));
-        if let Some(rule) = rulings.iter().find_map(|it| it.refusal()) {
+        let own = Payment { amount: Amount::ZERO, ..by_accounts(&legs[0]) };
+        let ruling = self.rule_on_payer(&[*whole, own]);
+        if let Some(rule) = ruling.refusal() {
             self.block.seen.push("exchange: refused, the payer's rule");
             return Err(told(refused_by(rule, PolicyRefused)));
         }
@@ -36,11 +35,7 @@ impl Chain {
             }
         }
         let passed = self.check_payee_of_exchange(whole.debit, &legs[legs.len() - 1])?;
-        rulings
-            .iter()
-            .try_for_each(|it| self.check_approvals(signed, &it.applying))
-            .map_err(told)?;
-        let [ruling, _] = rulings;
+        self.check_approvals(signed, &ruling.applying).map_err(told)?;
         self.block.seen.extend(ruling.fees.first().map(|_| "exchange: has a fee"));
         self.charge(signed, &legs[..1], ruling, passed)
     }

@@ -113,6 +113,8 @@ pub(super) fn applies(when: &Conditions, legs: &[Payment], after: &After) -> boo
         (when.balance_above, after.balance),
     ];
     let (payer, kinds) = (first.debit.institution(), when.kinds.to_bytes()[0]);
+    let has_kind =
+        |leg: &Payment| when.kinds == Kinds::default() || kinds & (1 << leg.kind as u8) != 0;
     let fits = |payee| {
         (when.payee_institutions.is_empty() || when.payee_institutions.contains(&payee))
             && when.between_institutions.is_none_or(|wanted| wanted == (payee != payer))
@@ -120,13 +122,12 @@ pub(super) fn applies(when: &Conditions, legs: &[Payment], after: &After) -> boo
     floors.iter().all(|(floor, value)| floor.is_none_or(|it| it.get() < *value))
         && when.amount_at_most.is_none_or(|it| amount <= it.get())
         && when.balance_below.is_none_or(|it| after.balance < it.get())
-        && (when.kinds == Kinds::default() || kinds & (1 << first.kind as u8) != 0)
         && when.asset.is_none_or(|it| it == first.asset)
         && (when.level_min..=when.level_max.unwrap_or(u8::MAX)).contains(&after.level)
         && when.tags.iter().all(|it| after.tags.contains(it))
         && when.without_tags.iter().all(|it| !after.tags.contains(it))
         && (when.payer_institutions.is_empty() || when.payer_institutions.contains(&payer))
-        && legs.iter().any(|leg| fits(leg.credit.institution()))
+        && legs.iter().any(|leg| has_kind(leg) && fits(leg.credit.institution()))
 }
 
 pub(super) fn fee_for(rate: &FeeRate, amount: u128) -> u128 {

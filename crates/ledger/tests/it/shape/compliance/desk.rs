@@ -117,12 +117,12 @@ impl Desk {
     }
 
     /// Ann's 100 pounds become 120 euros.
-    pub fn to_bistro(&mut self) -> Vec<SignedQuote> {
+    pub fn for_bistro(&mut self) -> Vec<SignedQuote> {
         self.path(self.it.ann, self.bistro, &[(100, GBP), (120, EUR)])
     }
 
     /// They become 200 yen after that.
-    pub fn to_customer(&mut self, payee: AccountId) -> Vec<SignedQuote> {
+    pub fn for_customer(&mut self, payee: AccountId) -> Vec<SignedQuote> {
         self.path(self.it.ann, payee, &[(100, GBP), (120, EUR), (200, JPY)])
     }
 

@@ -47,14 +47,14 @@ impl Desk {
 #[test]
 fn a_merchant_and_a_customer_of_the_same_chain_are_paid_in_one_block() {
     let mut desk = Desk::new();
-    let quotes = desk.to_bistro();
+    let quotes = desk.for_bistro();
     let proof = desk.paid(&quotes);
     let legs = proof.legs().map(|it| (it.payment.kind, it.payment.amount.get(), it.receipt.code));
     assert_eq!(Vec::from_iter(legs), [100, 120].map(|it| (PaymentKind::Payment, it, Committed)));
     assert_eq!(proof.last.receipt.link(), Some(Link::ExchangeOf(proof.id())));
     assert_eq!(desk.gains(), [100, -120, 0, 0]);
 
-    let quotes = desk.to_customer(desk.yui);
+    let quotes = desk.for_customer(desk.yui);
     let mut proof = desk.paid(&quotes);
     assert_eq!((proof.received().debit, proof.received().amount), (desk.it.ann, amount(200)));
     assert_eq!((desk.it.has(desk.it.ann), desk.it.has(desk.yui)), (800, 200));
@@ -72,7 +72,7 @@ fn nothing_moves_if_one_leg_cannot() {
         [desk.pay(&too_dear), desk.pay(&other_currency)],
         [InsufficientFunds, AssetMismatch]
     );
-    let quotes = desk.to_customer(desk.yui);
+    let quotes = desk.for_customer(desk.yui);
     for (account, code) in [
         (desk.it.ann, DebitAccountFrozen),
         (dealer(BANK, GBP), DealerUnavailable),
@@ -107,7 +107,7 @@ fn a_dealer_with_too_little_refuses_at_once_and_gets_its_float() {
 #[test]
 fn only_the_reply_ends_an_exchange_for_another_chain() {
     let mut desk = Desk::new();
-    let (ann, terms) = (desk.it.ann, exchanging(&desk.to_customer(desk.ken), None));
+    let (ann, terms) = (desk.it.ann, exchanging(&desk.for_customer(desk.ken), None));
     let record = desk.record(&terms);
     assert_eq!(desk.send(&record, &terms).code, InTransit);
     assert!(desk.proof(record.id).legs().all(|it| it.receipt.code == InTransit));
@@ -140,7 +140,7 @@ fn only_the_reply_ends_an_exchange_for_another_chain() {
 fn all_legs_come_back_after_a_refusal_and_transfers_keep_their_turn() {
     let mut desk = Desk::new();
     desk.set_status(desk.ken, Frozen);
-    let (ann, ben, quotes) = (desk.it.ann, desk.it.ben, desk.to_customer(desk.ken));
+    let (ann, ben, quotes) = (desk.it.ann, desk.it.ben, desk.for_customer(desk.ken));
     assert_eq!(
         [desk.it.pay(ann, ben, 1), desk.pay(&quotes), desk.it.pay(ann, ben, 2)],
         [InTransit; 3]
@@ -159,7 +159,7 @@ fn the_last_leg_follows_a_payee_who_moves() {
     for (to, status) in [(THREE, AccountStatus::Open), (ONE, AccountStatus::Open), (ONE, Frozen)] {
         let mut desk = Desk::new();
         desk.set_status(desk.ken, status);
-        let (slot, quotes) = (desk.ken.slot().unwrap().get(), desk.to_customer(desk.ken));
+        let (slot, quotes) = (desk.ken.slot().unwrap().get(), desk.for_customer(desk.ken));
         desk.it.world.order(moving(slots(slot, slot, to), u32::MAX));
         desk.it.world.carry_each(&[(HF, to), (to, HF), (HF, TWO)]);
         assert_eq!(desk.pay(&quotes), InTransit);
@@ -173,7 +173,7 @@ fn the_last_leg_follows_a_payee_who_moves() {
 #[test]
 fn a_merchant_refunds_by_a_quote_back_at_most_what_it_got() {
     let mut desk = Desk::new();
-    let quotes = desk.to_bistro();
+    let quotes = desk.for_bistro();
     let paid = desk.paid(&quotes);
     let of_first_leg = refund_of_last(&desk.it.world, ONE);
     assert_eq!(
@@ -197,7 +197,7 @@ fn a_merchant_refunds_by_a_quote_back_at_most_what_it_got() {
 #[test]
 fn a_return_counts_while_in_transit_and_is_free_again_after_a_refusal() {
     let mut desk = Desk::new();
-    let quotes = desk.to_customer(desk.ken);
+    let quotes = desk.for_customer(desk.ken);
     let (paid, all) = (desk.paid(&quotes), [(200, JPY), (110, EUR), (90, GBP)]);
     desk.set_status(desk.it.ann, Frozen);
     assert_eq!(desk.refund(&paid, &all).0, InTransit);
@@ -226,7 +226,7 @@ fn policies_see_both_ends_and_each_leg() {
     ] {
         let mut desk = Desk::new();
         desk.it.enact(of_cluster("limits"), vec![rule.clone()]);
-        let quotes = desk.to_customer(if to_other_chain { desk.ken } else { desk.yui });
+        let quotes = desk.for_customer(if to_other_chain { desk.ken } else { desk.yui });
         let receipt = desk.pay_with(&exchanging(&quotes, None));
         assert_eq!(
             (receipt.code, rule_in(receipt).is_some()),
@@ -245,7 +245,7 @@ fn an_exchange_pays_its_fee_once_and_counts_in_the_days_total() {
         of_cluster("fees"),
         vec![rule(Tested::Payer, pounds(), Consequence::Fee(rate)), daily_limit(150)],
     );
-    let [first, second] = [(); 2].map(|()| desk.to_bistro());
+    let [first, second] = [(); 2].map(|()| desk.for_bistro());
     assert_eq!([desk.pay(&first), desk.pay(&second)], [Committed, PolicyRefused]);
     assert_eq!(
         (desk.gains(), desk.it.has(desk.it.ann), desk.it.has(desk.it.shop)),
@@ -266,7 +266,7 @@ fn a_leg_between_dealers_needs_headroom() {
         desk.it.world.settle();
     }
     for payee in [desk.yui, desk.ken] {
-        let quotes = desk.to_customer(payee);
+        let quotes = desk.for_customer(payee);
         assert_eq!(desk.pay(&quotes), NoHeadroom);
     }
     assert_eq!((desk.gains(), desk.it.has(desk.it.ann)), ([0; 4], 1_000));
@@ -283,7 +283,7 @@ fn a_banks_fee_for_the_leg_does_not_displace_the_clusters_for_the_transfer() {
         let when = Conditions { kinds: Kinds::from_iter([kind]), ..pounds() };
         desk.it.enact(policy, vec![rule(Tested::Payer, when, Consequence::Fee(rate))]);
     }
-    let quotes = desk.to_customer(desk.yui);
+    let quotes = desk.for_customer(desk.yui);
     assert_eq!((desk.pay(&quotes), desk.gains()), (Committed, PAID));
     assert_eq!([desk.it.cafe, desk.it.shop].map(|it| desk.it.has(it)), [2, 3]);
 }
@@ -291,7 +291,7 @@ fn a_banks_fee_for_the_leg_does_not_displace_the_clusters_for_the_transfer() {
 #[test]
 fn a_small_refund_carries_no_large_amount_past_the_rules_for_payouts() {
     let mut desk = Desk::new();
-    let quotes = desk.to_bistro();
+    let quotes = desk.for_bistro();
     let paid = desk.paid(&quotes);
     let large = Conditions {
         kinds: Kinds::from_iter([PaymentKind::Payout]),
@@ -300,4 +300,17 @@ fn a_small_refund_carries_no_large_amount_past_the_rules_for_payouts() {
     };
     desk.it.enact(of_cluster("limits"), vec![refusing(Tested::Payee, large)]);
     assert_eq!(desk.refund(&paid, &[(1, EUR), (501, GBP)]).0, CreditAccountFrozen);
+}
+
+#[test]
+fn a_rule_that_fits_neither_the_whole_nor_the_leg_does_not_apply() {
+    let mut desk = Desk::new();
+    // The whole is a transfer between institutions, and the leg a payment within one.
+    let (kinds, between_institutions) = (Kinds::from_iter([PaymentKind::Transfer]), Some(false));
+    desk.it.enact(
+        of_cluster("limits"),
+        vec![refusing(Tested::Payer, Conditions { kinds, between_institutions, ..pounds() })],
+    );
+    let quotes = desk.for_customer(desk.yui);
+    assert_eq!(desk.pay(&quotes), Committed);
 }

@@ -14,7 +14,7 @@ fn dealer_key(accounts: &[AccountId], key: Option<PublicKey>) -> ComplianceChang
 #[test]
 fn a_quote_pays_once_also_after_its_payer_has_moved_to_a_chain_that_is_behind() {
     let mut desk = Desk::new();
-    let quotes = desk.to_bistro();
+    let quotes = desk.for_bistro();
     let terms = exchanging(&quotes, None);
     let record = desk.record(&terms);
     assert_eq!(desk.send(&record, &terms).code, Committed);
@@ -37,7 +37,7 @@ fn a_quote_pays_once_also_after_its_payer_has_moved_to_a_chain_that_is_behind() 
 #[test]
 fn a_quote_ends_by_the_blocks_time_and_by_the_time_in_the_id() {
     let mut desk = Desk::new();
-    let quotes = desk.to_bistro();
+    let quotes = desk.for_bistro();
     let (terms, end) = (exchanging(&quotes, None), quotes[0].quote.expires);
     let ahead = Payment { id: desk.it.world.id_at(end), ..desk.record(&terms) };
     assert_eq!(desk.send(&ahead, &terms).code, QuoteExpired);
@@ -53,7 +53,7 @@ fn a_quote_ends_by_the_blocks_time_and_by_the_time_in_the_id() {
 #[test]
 fn nothing_but_the_signed_path_is_accepted() {
     let mut desk = Desk::new();
-    let (quotes, ben) = (desk.to_customer(desk.yui), desk.it.ben);
+    let (quotes, ben) = (desk.for_customer(desk.yui), desk.it.ben);
     let record = desk.record(&exchanging(&quotes, None));
     let (first, second) = (quotes[0].quote, quotes[1].quote);
     let with = |side: QuoteSide, minor| QuoteSide { amount: amount(minor), ..side };
@@ -114,9 +114,9 @@ fn one_key_pays_once_whatever_its_quotes_and_dealers() {
             ..exchanging(quotes, None).unwrap()
         })
     };
-    let expired = desk.to_bistro();
+    let expired = desk.for_bistro();
     desk.it.world.advance(QUOTE_MS);
-    let [second, third] = [(); 2].map(|()| desk.to_bistro());
+    let [second, third] = [(); 2].map(|()| desk.for_bistro());
     let codes = [&expired, &second, &third].map(|it| desk.pay_with(&keyed(it)).code);
     assert_eq!(codes, [QuoteExpired, Committed, KeyReused]);
     assert!(desk.pay_with(&keyed(&second)).replay);
@@ -140,7 +140,7 @@ fn a_key_counts_until_its_institution_revokes_it_also_on_a_new_chain() {
     desk.it.world.relay();
     desk.it.world.move_slots(slots(0, 0, NEW));
     desk.it.world.settle();
-    let [first, second] = [(); 2].map(|()| desk.to_bistro());
+    let [first, second] = [(); 2].map(|()| desk.for_bistro());
     assert_eq!(desk.pay(&first), Committed);
     let revocation = dealer_key(&[dealer(BANK, EUR)], None);
     assert_eq!(desk.it.change_as(OTHER, revocation.clone()), Unauthorized);
@@ -170,7 +170,7 @@ fn dealers_begin_with_an_order_of_the_operator_and_have_only_own_merchants() {
 #[test]
 fn older_rules_admit_no_exchange() {
     let (mut desk, mut old) = (Desk::new(), Wallets::new());
-    let terms = exchanging(&desk.to_bistro(), None);
+    let terms = exchanging(&desk.for_bistro(), None);
     let record = desk.record(&terms);
     let mut batch = Batch::empty(ONE, BANK);
     batch.payments.push((&record).into());
