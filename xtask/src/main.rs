@@ -18,11 +18,13 @@ mod demo;
 mod deny;
 mod fix;
 mod fuzz;
+mod helm;
 mod history_tools;
 mod instructions;
 mod lines;
 mod package;
 mod pages;
+mod programs;
 mod readme;
 mod reference;
 mod repository;
@@ -66,6 +68,8 @@ enum Task {
     Sdks(sdks::Options),
     /// Test the web pages in Chromium
     Pages(pages::Options),
+    /// Install the Helm chart at a real kube-apiserver, and run its pods as processes
+    Helm(helm::Options),
     /// Check the rules of the repository that the compiler does not check
     Tidy,
     /// Format the sources, apply clippy's fixes, and write the generated files
@@ -104,6 +108,7 @@ fn main() -> ExitCode {
         Task::Test(options) => return test::run(&options),
         Task::Pages(options) => pages::run_task(&options),
         Task::Sdks(options) => sdks::run_task(&options),
+        Task::Helm(options) => helm::run_task(&options),
         Task::Tidy => tidy::run(),
         Task::Fix => fix::run(),
         Task::Reference(options) => reference::run(&options),

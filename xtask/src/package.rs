@@ -31,7 +31,8 @@ const COMPLETIONS: [(&str, &str); 3] = [
 const UNIT: &str = "tributary@.service";
 const BACKUP_UNIT: &str = "tributary-backup.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
-const GUIDES: [&str; 5] = ["README.md", "BACKUP.md", "MONITORING.md", "OLD-BLOCKS.md", "SIZING.md"];
+const GUIDES: [&str; 6] =
+    ["README.md", "BACKUP.md", "KUBERNETES.md", "MONITORING.md", "OLD-BLOCKS.md", "SIZING.md"];
 /// What an operator needs of `docs`.
 const PAGES: [&str; 6] =
     ["DATABASE.md", "OBSERVER.md", "UPGRADING.md", "VERIFIER.md", "WAREHOUSE.md", "reference"];
@@ -161,10 +162,17 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     }
     fs::copy(root.join("LICENSE"), documents.join("copyright")).context("LICENSE")?;
     let mut copy = command::program("cp");
-    let examples = ["three-institutions", "monitoring", "container"].map(|name| deploy.join(name));
+    let examples =
+        ["three-institutions", "monitoring", "container", "helm"].map(|name| deploy.join(name));
     let guides = GUIDES.map(|name| deploy.join(name));
     let pages = PAGES.map(|name| root.join("docs").join(name));
-    command::run(copy.arg("--recursive").args(examples).args(guides).args(pages).arg(&documents))
+    command::run(
+        copy.args(["--recursive", "--dereference"])
+            .args(examples)
+            .args(guides)
+            .args(pages)
+            .arg(&documents),
+    )
 }
 
 fn create_debian(root: &Path, version: &str) -> Result<PathBuf> {

@@ -12,8 +12,8 @@ use anyhow::{Context, Result};
 use crate::cluster::{Cluster, Gateway};
 use crate::command::{self, program, run};
 use crate::scripts::{self, NPM_INSTALL};
-use crate::setup;
 use crate::tally::{Runner, Tally};
+use crate::{helm, setup};
 
 pub const PROGRAMS: [(&str, &str); 3] =
     [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
@@ -58,7 +58,7 @@ fn check(tributary: &Path, write: bool, tally: &mut Tally) -> Result<()> {
     let tested = scratch
         .install()
         .and_then(|()| command::all([scratch.lint(), test(&scratch, tributary, tally)]));
-    command::all([generated, tested])
+    command::all([generated, tested, helm::lint(&scratch.tools)])
 }
 
 fn test(scratch: &Scratch, tributary: &Path, tally: &mut Tally) -> Result<()> {

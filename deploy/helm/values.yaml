@@ -1,0 +1,85 @@
+# The names that `tributary deploy init` was given. Pod RELEASE-0 is the first machine, and reads the
+# Secret RELEASE-NAME. Never reorder this list: the volumes belong to the positions.
+machines: []
+
+# Required: an image of deploy/container/Containerfile, such as registry.example/tributary:0.3.0.
+image: ""
+imagePullSecrets: []
+
+# For the first installation only, and never in a file: the Unix time until which jobs may create new
+# data, at most a day ahead. While it is set, the chart runs no node.
+newDataUntil: 0
+
+# The --port of `tributary deploy init`.
+firstPort: 7001
+
+# Each machine's volume. Kubernetes refuses a later change of these values.
+storage:
+  size: 100Gi
+  className: ""
+
+# Enough for a trial. SIZING.md has the figures for a real load.
+resources:
+  shard-node:
+    requests: {cpu: "1", memory: 2Gi}
+    limits: {memory: 2Gi}
+  hf-aggregator:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  router:
+    requests: {cpu: 500m, memory: 512Mi}
+    limits: {memory: 512Mi}
+  relay:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 256Mi}
+  gateway:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  # The containers that copy files, create data and check the cluster.
+  commands:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 256Mi}
+
+# No two machines run where this label of Kubernetes' nodes is equal.
+spreadBy: kubernetes.io/hostname
+nodeSelector: {}
+tolerations: []
+
+# How long a process may take to answer its first probe, and to stop in order.
+startSeconds: 1800
+stopSeconds: 60
+# How long `helm upgrade` waits for a cluster without errors, before it gives up.
+upgradeWaitSeconds: 60
+
+# Variables for every process, such as TRIBUTARY_LOG_FORMAT: json.
+env: {}
+
+# A load balancer for each machine, for peers outside of this Kubernetes cluster.
+external:
+  enabled: false
+  # Required: the networks of the other machines. The HTTP ports have no authentication.
+  sourceRanges: []
+  annotations: {}
+
+# Gateways serve the institution of the first machine.
+gateway:
+  # More than one needs databaseSecret.
+  replicas: 0
+  # Required: a Secret of type kubernetes.io/tls, for HTTPS.
+  tlsSecret: ""
+  # A Secret with a database.toml that names PostgreSQL. Without it, the database is SQLite.
+  databaseSecret: ""
+  # Further lines of gateway.toml, such as a section [webhooks].
+  settings: ""
+  port: 8443
+  serviceType: ClusterIP
+  storage:
+    size: 20Gi
+    className: ""
+
+# Both objects need the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  rules: false
+  # The labels by which your Prometheus selects them.
+  labels: {}
