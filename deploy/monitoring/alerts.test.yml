@@ -617,3 +617,43 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryAlertsWindowFull",alertstate="firing"})
         eval_time: 2m
         exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  # Chain 3 is the HF chain.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_outcomes_total{instance="a",chain="1",code="committed"}', values: "0+240000x40"}
+      - {series: 'tributary_chain_rules_version{chain="1"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="2",code="committed"}', values: "0+30000x40"}
+      - {series: 'tributary_chain_rules_version{chain="2"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="3",code="committed"}', values: "0+0x40"}
+      - {series: 'tributary_chain_rules_version{chain="3"}', values: "8x40"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryChainHot",alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{labels: '{chain="1",severity="warning"}', value: 1}]
+  # Neither the HF chain nor the drained chain 4 lowers the mean.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_outcomes_total{instance="a",chain="1",code="committed"}', values: "0+240000x40"}
+      - {series: 'tributary_chain_rules_version{chain="1"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="2",code="committed"}', values: "0+180000x40"}
+      - {series: 'tributary_chain_rules_version{chain="2"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="3",code="committed"}', values: "0+0x40"}
+      - {series: 'tributary_chain_rules_version{chain="3"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="4",code="committed"}', values: "0+0x40"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryChainHot",alertstate="firing"})
+        eval_time: 40m
+        exp_samples: []
+  # A chain with little load is not hot.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_outcomes_total{instance="a",chain="1",code="committed"}', values: "0+54000x40"}
+      - {series: 'tributary_chain_rules_version{chain="1"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="2",code="committed"}', values: "0+0x40"}
+      - {series: 'tributary_chain_rules_version{chain="2"}', values: "8x40"}
+      - {series: 'tributary_outcomes_total{instance="a",chain="3",code="committed"}', values: "0+0x40"}
+      - {series: 'tributary_chain_rules_version{chain="3"}', values: "8x40"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryChainHot",alertstate="firing"})
+        eval_time: 40m
+        exp_samples: []

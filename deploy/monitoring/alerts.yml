@@ -285,6 +285,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses payments as overloaded."
           description: "Find the front-end that sends too much, or add a chain."
+      # Only the HF chain and chains with slots tell their rules. The mean is that of the user chains,
+      # so the count leaves one out.
+      - record: tributary:chain_load
+        expr: >-
+          max by (chain) (sum by (instance, chain) (rate(tributary_outcomes_total[5m])))
+          and on (chain) tributary_chain_rules_version
+      - alert: TributaryChainHot
+        expr: >-
+          tributary:chain_load > 1000
+          > 1.5 * scalar(sum(tributary:chain_load) / (count(tributary:chain_load) - 1))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Chain {{ $labels.chain }} has over 1.5 times the mean load of the user chains."
+          description: "`tributary chain balance --dry-run` shows which slots to move."
       - alert: TributaryDiskAlmostFull
         expr: >-
           min by (instance) (tributary_disk_free_bytes) < 2 * 1024 ^ 3

@@ -1,5 +1,6 @@
 //! An operator adds chains and moves slots while a cluster runs.
 
+mod balance;
 mod drains;
 mod import;
 mod placement;

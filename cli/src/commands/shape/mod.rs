@@ -3,6 +3,7 @@
 //! A command only gives a chain an order and watches. It may be killed and repeated.
 
 mod add;
+mod balance;
 mod drains;
 mod engine;
 pub mod moves;
@@ -78,6 +79,8 @@ pub enum ChainCommand {
         #[command(flatten)]
         options: Options,
     },
+    /// Move slots from hot chains to cool ones, by the load of the last minutes.
+    Balance(balance::BalanceArguments),
     /// Switch a chain from raft to bft while payments go on. There is no way back.
     ///
     /// The chain needs version 8 of the rules and exactly four validators, which all run.
@@ -114,6 +117,7 @@ async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Form
     let (wanted, options) = match command {
         ChainCommand::List => return super::chains::run(client, root, format).await,
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
+        ChainCommand::Balance(it) => return balance::run(client, root, &it, format).await,
         ChainCommand::Engine(it) => return engine::run(client, root, &it, format).await,
         ChainCommand::Cancel { chain } => return add::cancel(client, root, chain).await,
         ChainCommand::Slots => return moves::show_slots(client, format).await,

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 use tributary_client::{
     ChainId, ChainStatus, Client, ClockOffset, Move, MoveSlots, ShapeChange, ShapeView, Slot,
     SlotRange, wall_clock,
@@ -51,10 +51,7 @@ impl Wanted {
         first: &RouteTable,
         drains: &Drains,
     ) -> Result<Vec<SlotRange>> {
-        ensure!(
-            shape.step.is_none_or(|step| shape.moves.iter().any(|it| it.number == step.order)),
-            "the last group of an aborted move is on its way: see `operations list`, then repeat"
-        );
+        check_no_aborted_group(shape)?;
         let future = future_table(shape)?;
         let owners = future.user_chains();
         let mut remarks = Vec::new();
@@ -162,31 +159,19 @@ pub async fn run(
     check_rules(client).await?;
     let mut drains = Drains::read(root);
     let ranges = wanted.plan(&shape, &client.genesis().routes, &drains)?;
-    check_clocks(client, &ranges).await?;
+    check_order(client, &shape, &ranges).await?;
     let future = future_table(&shape)?.with(&ranges)?;
     let changes = shape.routes.misplaced(future.user_ranges());
     let own = changes.filter(|(from, slots)| [*from, slots.chain].contains(&chain));
     let awaited: Vec<_> = own.map(|(_, slots)| slots).collect();
-    if let Some(reason) = why_frozen(client, &shape, &ranges).await? {
-        bail!("this order would not finish.\n{reason}");
-    }
     if options.dry_run {
         return show_plan(client, root, &shape, &ranges, format).await;
-    }
-    if let Some(reasons) = Stuck::find(client, root, &shape, &ranges).await?.reasons() {
-        tell(&format!("warning: only the other slots will move.\n{reasons}"));
     }
     if ranges.is_empty() {
         tell("No further slots need to move.");
     } else {
-        let accounts_per_second = options.rate;
-        let receivers: Vec<_> = ranges.iter().map(|range| range.chain).collect();
-        upgrade_added_chains(client, root, &receivers).await?;
-        // Before the order, whose outcome may stay unknown.
-        drains.note(wanted.wishes(&shape.routes, &ranges, &drains));
-        drains.note(emptied(&shape.routes, &future));
-        order(client, root, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second }))
-            .await?;
+        let wishes = wanted.wishes(&shape.routes, &ranges, &drains);
+        order_moves(client, root, &shape, ranges, &mut drains, wishes, options).await?;
     }
     if !options.no_wait {
         wait_until_moved(client, root, &awaited).await?;
@@ -195,6 +180,45 @@ pub async fn run(
         }
     }
     show_slots(client, format).await
+}
+
+pub fn check_no_aborted_group(shape: &ShapeView) -> Result<()> {
+    ensure!(
+        shape.step.is_none_or(|step| shape.moves.iter().any(|it| it.number == step.order)),
+        "the last group of an aborted move is on its way: see `operations list`, then repeat"
+    );
+    Ok(())
+}
+
+/// Fails if a clock or a frozen channel rules these moves out.
+pub async fn check_order(client: &Client, shape: &ShapeView, ranges: &[SlotRange]) -> Result<()> {
+    check_clocks(client, ranges).await?;
+    match why_frozen(client, shape, ranges).await? {
+        Some(reason) => bail!("this order would not finish.\n{reason}"),
+        None => Ok(()),
+    }
+}
+
+/// Records the order, and notes `wishes` and the chains that it empties.
+pub async fn order_moves(
+    client: &Client,
+    root: &Path,
+    shape: &ShapeView,
+    ranges: Vec<SlotRange>,
+    drains: &mut Drains,
+    wishes: Vec<(ChainId, Wish)>,
+    options: &Options,
+) -> Result<()> {
+    if let Some(reasons) = Stuck::find(client, root, shape, &ranges).await?.reasons() {
+        tell(&format!("warning: only the other slots will move.\n{reasons}"));
+    }
+    let receivers: Vec<_> = ranges.iter().map(|range| range.chain).collect();
+    upgrade_added_chains(client, root, &receivers).await?;
+    // Before the order, whose outcome may stay unknown.
+    drains.note(wishes);
+    drains.note(emptied(&shape.routes, &future_table(shape)?.with(&ranges)?));
+    let accounts_per_second = options.rate;
+    order(client, root, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await
 }
 
 /// A receiver whose block time is ahead would refuse the payments of the moved accounts as expired, and
@@ -216,7 +240,7 @@ async fn check_clocks(client: &Client, ranges: &[SlotRange]) -> Result<()> {
     Ok(())
 }
 
-async fn wait_until_moved(client: &Client, root: &Path, awaited: &[SlotRange]) -> Result<()> {
+pub async fn wait_until_moved(client: &Client, root: &Path, awaited: &[SlotRange]) -> Result<()> {
     // An obstacle from before this command may be gone by the next attempt.
     let (mut rest, mut last_attempt, mut failure) = (Vec::new(), None, None);
     let (mut declines, mut looked_at) = (0, Instant::now());
@@ -285,13 +309,27 @@ pub async fn show_plan(
     ranges: &[SlotRange],
     format: Format,
 ) -> Result<()> {
+    let (rows, documents) = plan_rows(&shape.routes, ranges);
+    print(format, &rows, &documents)?;
+    check_not_stuck(client, root, shape, ranges).await
+}
+
+pub fn plan_rows(table: &RouteTable, ranges: &[SlotRange]) -> (Rows, Vec<Value>) {
     let (mut rows, mut documents) = (Rows::new(&["slots", "count", "from", "to"]), Vec::new());
-    for (from, slots) in shape.routes.misplaced(ranges) {
+    for (from, slots) in table.misplaced(ranges) {
         let (text, count, to) = (slots.to_string(), slots.count(), slots.chain);
         documents.push(json!({ "slots": text, "count": count, "from": from, "to": to }));
         rows.push(vec![text, count.to_string(), from.to_string(), to.to_string()]);
     }
-    print(format, &rows, &documents)?;
+    (rows, documents)
+}
+
+pub async fn check_not_stuck(
+    client: &Client,
+    root: &Path,
+    shape: &ShapeView,
+    ranges: &[SlotRange],
+) -> Result<()> {
     match Stuck::find(client, root, shape, ranges).await?.reasons() {
         Some(reasons) => bail!("this order would not finish.\n{reasons}"),
         None => Ok(()),

@@ -126,7 +126,7 @@ pub async fn check_purpose(client: &Client, purpose: AccountName) -> Result<()> 
     Ok(())
 }
 
-async fn proved(client: &Client) -> Result<Box<ShapeProof>> {
+pub async fn proved(client: &Client) -> Result<Box<ShapeProof>> {
     if_known(client.admin().prove_shape().await)?.flatten().context(OLD_RULES)
 }
 
