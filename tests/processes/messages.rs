@@ -43,7 +43,11 @@ async fn echo(client: &Client, subscription: &mut Subscription, body: &[u8]) {
         let incoming = subscription.next().await;
         let Message { from, body: received, .. } = incoming.message().clone();
         assert!(from == OPERATOR && received == body);
-        incoming.reply(received).await
+        match incoming.reply(received).await {
+            // A router can bring the message just before its signal stops it. The sender must get the reply anyway.
+            Err(MessageError::Unreachable(_)) => Ok(()),
+            other => other,
+        }
     };
     let replied = tokio::try_join!(send(client, body), answer).expect("a reply").0;
     assert!(replied.is_signed(client.cluster()) && replied.reply.reply.body == body);
