@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::slice::from_ref;
 
 use tributary_chain::policy::profile::{day_of, month_of};
-use tributary_chain::terms::end_to_end;
+use tributary_chain::terms::{by_accounts, tested_for_payee, tested_for_payer};
 use tributary_client::compliance::{Facts, Profile, ReleasedPolicy, Ruling, Tested};
 use tributary_client::{
     AccountClass, AccountId, Action, Amount, AssetId, Balance, ExchangeStep, Link, OutcomeCode,
@@ -138,27 +138,22 @@ impl Replay {
 
     /// As a chain does, it tests each end of an exchange for its leg and for the payment between both ends.
     fn rule_on_event(&mut self, tested: Tested, event: &Event, legs: &[Payment]) -> Ruling {
-        let (mut leg, time) = (event.payment, event.time);
+        let (leg, time) = (event.payment, event.time);
         if event.receipt.exchange_step().is_none() {
             return self.rule_on(tested, legs, time);
         }
-        let ends = self.exchanges.get(&leg.id);
-        let whole = ends.filter(|it| it[tested_account(tested, legs).1] == leg);
-        let whole = whole.map(|[first, last]| end_to_end(first, last, &leg));
-        if tested == Tested::Merchant {
-            leg.kind =
-                if leg.credit.is_user() { PaymentKind::Payout } else { PaymentKind::Transfer };
+        let side = tested_account(tested, legs).1;
+        let ends = self.exchanges.get(&leg.id).copied().filter(|it| it[side] == leg);
+        let Some([first, last]) = ends else {
+            // A dealer pays this leg, or the warehouse lacks the other end.
+            return self.rule_on(tested, from_ref(&by_accounts(&leg)), time);
+        };
+        if tested != Tested::Payee {
+            return self.rule_on(tested, &tested_for_payer(&first, &last), time);
         }
-        let of_leg = self.rule_on(tested, from_ref(&leg), time);
-        let Some(whole) = whole else { return of_leg };
-        let mut ruling = self.rule_on(tested, from_ref(&whole), time);
-        ruling.refusal = ruling.refusal.or(of_leg.refusal);
-        if of_leg.fee_sum() > ruling.fee_sum() {
-            ruling.fees = of_leg.fees;
-        }
-        ruling.approvals.retain(|it| !of_leg.approvals.contains(it));
-        ruling.approvals.extend(of_leg.approvals);
-        ruling
+        let [own_leg, whole] = tested_for_payee(first.debit, &last);
+        let of_leg = self.rule_on(tested, from_ref(&own_leg), time);
+        if of_leg.refusal.is_some() { of_leg } else { self.rule_on(tested, from_ref(&whole), time) }
     }
 
     fn rule_on(&mut self, tested: Tested, legs: &[Payment], time: TimeMs) -> Ruling {
@@ -236,4 +231,123 @@ const fn tested_account(tested: Tested, legs: &[Payment]) -> (AccountId, usize) 
 
 fn sum_of(legs: &[Payment]) -> u128 {
     legs.iter().fold(0, |sum, leg| sum.saturating_add(leg.amount.get()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_client::compliance::{
+        Conditions, Consequence, FeeRate, PolicyId, PolicyVersion, Release, Rule,
+    };
+    use tributary_client::{
+        AccountName, BlockHeight, InstitutionId, Position, Receipt, Reference, Slot,
+    };
+
+    use super::*;
+
+    const TIME: TimeMs = TimeMs::new(1_800_000_000_000);
+
+    fn account(class: AccountClass, name: &str) -> AccountId {
+        let name: AccountName = name.parse().unwrap();
+        AccountId::named(class, InstitutionId::new(1), &name, Slot::new(0).unwrap())
+    }
+
+    fn ann() -> AccountId {
+        account(AccountClass::User, "ann")
+    }
+
+    fn rule(tests: Tested, kind: PaymentKind, then: Consequence) -> Rule {
+        let (kinds, asset) = ([kind].into_iter().collect(), Some(AssetId::new(1)));
+        let when = Conditions { kinds, asset, ..Conditions::default() };
+        Rule { name: "rule".parse().unwrap(), tests, when, then }
+    }
+
+    fn fee(kind: PaymentKind, fixed: u128) -> Rule {
+        let (merchant, fixed) = (account(AccountClass::Hf, "fees"), Amount::new(fixed));
+        rule(
+            Tested::Payer,
+            kind,
+            Consequence::Fee(FeeRate { merchant, fixed, rate: 0, most: None }),
+        )
+    }
+
+    /// The submitted leg of an exchange of 100 between Ann and `other`, then its further leg. Ann's is in asset 1.
+    fn exchange(other: AccountId, is_refund: bool) -> [Payment; 2] {
+        let id = PaymentId::new(TIME, [7; 10]);
+        let [near, far] = ["near", "far"].map(|name| account(AccountClass::Hf, name));
+        let leg = |id, kind, debit, credit, asset| Payment {
+            id,
+            kind,
+            debit,
+            credit,
+            amount: Amount::new(100),
+            asset: AssetId::new(asset),
+            reference: Reference::default(),
+        };
+        if is_refund {
+            let kind = PaymentKind::Refund;
+            [leg(id, kind, near, ann(), 1), leg(id.leg(1), kind, other, far, 2)]
+        } else {
+            [
+                leg(id, PaymentKind::Payment, ann(), near, 1),
+                leg(id.leg(1), PaymentKind::Payout, far, other, 2),
+            ]
+        }
+    }
+
+    /// The place, the account and the fees of each rule that applies. Ann has 115 before.
+    fn findings(rules: Vec<Rule>, legs: [Payment; 2]) -> Vec<(u8, AccountId, Balance)> {
+        let policy = PolicyId { owner: None, name: "trial".parse().unwrap() };
+        let release = Release { version: Some(1), ..Release::withdrawal(policy) };
+        let released =
+            ReleasedPolicy::new(release, vec![PolicyVersion { policy, version: 1, rules }]);
+        let mut replay = Replay::new(released, Scope::Cluster, TIME..TIME.plus_ms(1));
+        replay.customers.entry(ann()).or_default().balance = 115;
+        let receipt = Receipt {
+            code: OutcomeCode::Committed,
+            replay: false,
+            detail: ExchangeStep::Accepted.to_detail(legs[0].id),
+            previous_debit: Position::NONE,
+            previous_credit: Position::NONE,
+        };
+        let event = |index, payment, stage| {
+            let position = Position::new(BlockHeight::new(1), index).unwrap();
+            Event { position, time: TIME, payment, receipt, stage }
+        };
+        let events = vec![event(0, legs[0], Stage::Submitted), event(1, legs[1], Stage::Leg)];
+        replay.add(&BlockContent { time: TIME, events, operations: Vec::new() });
+        replay
+            .findings
+            .into_iter()
+            .map(|((place, account), it)| (place, account, it.fees))
+            .collect()
+    }
+
+    fn of_ann(place: u8, fees: u128) -> Vec<(u8, AccountId, Balance)> {
+        vec![(place, ann(), Balance::from(Amount::new(fees)))]
+    }
+
+    /// The whole exchange is a transfer, and Ann's leg is a payment.
+    #[test]
+    fn the_payer_of_an_exchange_gets_one_ruling_for_its_leg_and_the_whole() {
+        let (whole, leg) = (PaymentKind::Transfer, PaymentKind::Payment);
+        let legs = exchange(account(AccountClass::User, "ben"), false);
+        assert_eq!(findings(vec![fee(whole, 3), fee(leg, 10)], legs), of_ann(1, 10));
+        assert_eq!(findings(vec![fee(leg, 3), fee(whole, 10)], legs), of_ann(1, 10));
+        // Of equal fees the first rule's counts.
+        assert_eq!(findings(vec![fee(leg, 10), fee(whole, 10)], legs), of_ann(0, 10));
+
+        // The fee for the whole also lowers the balance that a rule about the leg reads.
+        let mut lowest = rule(Tested::Payer, leg, Consequence::Refuse);
+        lowest.when.balance_below = Some(Amount::new(10));
+        assert_eq!(findings(vec![fee(whole, 5), lowest.clone()], legs), of_ann(0, 5));
+        assert_eq!(findings(vec![fee(whole, 6), lowest], legs), of_ann(1, 0));
+    }
+
+    #[test]
+    fn the_refund_of_an_exchange_is_a_payout_for_its_payee() {
+        let legs = exchange(account(AccountClass::Hf, "shop"), true);
+        let refusing = |kind| vec![rule(Tested::Payee, kind, Consequence::Refuse)];
+        assert_eq!(findings(refusing(PaymentKind::Payout), legs), of_ann(0, 0));
+        assert!(findings(refusing(PaymentKind::Refund), legs).is_empty());
+    }
 }
