@@ -50,10 +50,10 @@ impl Ledger {
         ensure(self.core.knows(terms), OutcomeCode::Malformed)?;
         let (payment, content) = (context.payment, terms.content(context.record));
         let (debit, credit) = terms.parties(payment);
-        let scope = |hash| KeyScope { institution: context.institution, debit, credit, hash };
-        let key = terms
-            .key
-            .map(|key| self.core.key_to_keep(&scope(key.hash), key, content, context, block));
+        let key = terms.key.map(|key| {
+            let scope = KeyScope::of(context, terms, key.hash);
+            self.core.key_to_keep(&scope, key, content, context, block)
+        });
         let fingerprint = Fingerprint::of_blake3(content);
         let item = Item {
             has_new_key: key.is_some(),
@@ -114,22 +114,11 @@ impl Ledger {
         fingerprint: Fingerprint,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
-        if let Purpose::Exchange(exchange) = purpose {
-            let ChainState::User(user) = &mut self.chain_state else {
-                return Err(OutcomeCode::WrongChain.into());
-            };
-            return user.exchange(
-                &mut self.core,
-                block,
-                context,
-                (exchange, is_proved),
-                fingerprint,
-            );
-        }
         self.check_purpose(context, purpose)?;
         let core = &mut self.core;
         match purpose {
-            Purpose::Plain => {}
+            // These check their turn themselves.
+            Purpose::Plain | Purpose::Exchange(_) => {}
             // The money of an open hold is set aside, so its end waits for no other payment.
             _ if purpose
                 .named_hold()
@@ -138,8 +127,9 @@ impl Ledger {
         }
         match (purpose, &mut self.chain_state) {
             (Purpose::Plain, _) => self.pay(block, context),
-            (_, ChainState::Hf(_)) | (Purpose::Exchange(_), _) => {
-                Err(OutcomeCode::WrongChain.into())
+            (_, ChainState::Hf(_)) => Err(OutcomeCode::WrongChain.into()),
+            (Purpose::Exchange(exchange), ChainState::User(user)) => {
+                user.exchange(core, block, context, (exchange, is_proved), fingerprint)
             }
             (Purpose::Refund(refund), ChainState::User(user)) => {
                 user.refund(core, block, context, refund, is_proved)

@@ -103,7 +103,7 @@ pub async fn create_exchange(
     };
     // The fees belong to the whole exchange, and to none of its legs.
     let fees = PaidFees { fees: paid.fees.take(), is_missing: paid.fees_missing.take() };
-    let legs = legs_of(&caller, &request, &paid).await?;
+    let legs = legs_of(&caller, request, &paid).await?;
     let location = paid.url.clone().map(|url| [(header::LOCATION, url)]);
     let exchange = Exchange::new(&paid, conversion, legs, fees);
     Ok((paid.http_status(), location, Json(exchange)).into_response())
@@ -251,12 +251,11 @@ pub async fn amount_refunded(
 /// All legs, in the state of the submitted one. A repetition has the id of the first request.
 async fn legs_of(
     caller: &Caller,
-    request: &Request,
+    request: Request,
     paid: &Payment,
 ) -> Result<Vec<Payment>, Problem> {
-    let terms = request.terms().purpose.exchange();
     let (link, mut shown) = (Some(Link::ExchangeOf(paid.id)), Vec::new());
-    for leg in terms.and_then(|it| it.legs(paid.id, paid.reference_bytes)).unwrap_or_default() {
+    for leg in request.with_id(paid.id).exchange_legs() {
         let currency = caller.currency(leg.asset).await?;
         let Payment { id, kind, movement, payer, payer_type, payee, payee_type, amount, .. } =
             Payment::new(&leg, currency, OutcomeCode::Committed, link);

@@ -50,7 +50,7 @@ impl Amounts {
 
     /// `None` unless it is an exchange.
     pub fn of_request(client: &Client, request: &Request) -> Option<Self> {
-        let legs = legs_of(request);
+        let legs = request.exchange_legs();
         Some(Self::of_ends(client, legs.first()?, legs.last()?))
     }
 
@@ -99,12 +99,6 @@ impl ExchangeLeg {
     pub fn words(&self) -> String {
         format!("{} from {} to {}", self.amount, self.payer, self.payee)
     }
-}
-
-/// In the order of the path. It is empty unless the request is an exchange.
-pub fn legs_of(request: &Request) -> Vec<Payment> {
-    let Payment { id, reference, .. } = *request.payment();
-    request.terms().purpose.exchange().and_then(|it| it.legs(id, reference)).unwrap_or_default()
 }
 
 /// Makes the client know the currencies of these legs. Without an answer, amounts are shown in minor units.

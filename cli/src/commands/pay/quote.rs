@@ -13,7 +13,7 @@ use tributary_reports::ISSUER;
 use tributary_reports::payees::Address;
 
 use super::by_address;
-use super::exchange::{Amounts, ExchangeLeg, learn_assets, legs_of};
+use super::exchange::{Amounts, ExchangeLeg, learn_assets};
 use crate::commands::{amount, asset_entry};
 use crate::exit::{WrongUsage, tell};
 use crate::names::{self, Found, HurriedLabels, Name, Party, PartyType};
@@ -167,7 +167,8 @@ async fn show(
     [payer, payee]: [&str; 2],
     format: Format,
 ) -> Result<()> {
-    let (payments, mut labels) = (legs_of(&offer.request()), HurriedLabels::new(client, root));
+    let (payments, mut labels) =
+        (offer.request().exchange_legs(), HurriedLabels::new(client, root));
     learn_assets(client, &payments).await;
     let mut legs = Vec::new();
     for leg in &payments {

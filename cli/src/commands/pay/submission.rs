@@ -12,7 +12,7 @@ use tributary_client::{
 };
 use tributary_reports::texts::SentTexts;
 
-use super::exchange::{learn_assets, legs_of};
+use super::exchange::learn_assets;
 use super::related::Leg;
 use crate::commands::signatures::{ApprovalOptions, SignatureOptions};
 use crate::commands::texts::{TextOptions, parse_reference};
@@ -180,7 +180,7 @@ impl Prepared {
     }
 
     pub async fn of_exchange(client: &Client, root: &Path, request: Request) -> Self {
-        learn_assets(client, &legs_of(&request)).await;
+        learn_assets(client, &request.exchange_legs()).await;
         Self::labelled(&mut HurriedLabels::new(client, root), request).await
     }
 

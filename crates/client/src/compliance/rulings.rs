@@ -53,9 +53,8 @@ impl Compliance<'_> {
         if request.terms().purpose.named_hold().is_some() || account.class().may_be_negative() {
             return Ok(None);
         }
-        let Payment { id, reference, .. } = *request.payment();
-        let exchange = request.terms().purpose.exchange().and_then(|it| it.legs(id, reference));
-        if let Some([first, .., last]) = exchange.as_deref() {
+        let exchange = request.exchange_legs();
+        if let [first, .., last] = exchange.as_slice() {
             return self.ruling_on_exchange(account, first, last).await;
         }
         let mut legs: Vec<_> = request.legs().collect();

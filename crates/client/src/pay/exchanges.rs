@@ -162,11 +162,8 @@ impl Client {
         request: &Request,
         code: OutcomeCode,
     ) -> Result<bool, AskError> {
-        let (payment, terms) = (request.payment(), request.terms());
-        let expected =
-            terms.purpose.exchange().and_then(|it| it.legs(payment.id, payment.reference));
-        match self.exchange_on(chain, payment.id).await? {
-            Some(found) => Ok(Some(found.legs().map(|leg| leg.payment).collect()) == expected),
+        match self.exchange_on(chain, request.payment().id).await? {
+            Some(found) => Ok(found.legs().map(|leg| leg.payment).eq(request.exchange_legs())),
             // It has come back since, and so has moved nothing, whatever its legs were.
             None if code.is_pending() => Ok(true),
             None => Err(AskError::OtherAnswer { asked: "the legs of a committed exchange" }),

@@ -201,11 +201,17 @@ impl Request {
     /// [`payment`](Self::payment) only for an exchange.
     #[must_use]
     pub fn sent(&self) -> Payment {
-        let Payment { id, reference, .. } = self.payment;
-        match self.terms.purpose.exchange().and_then(|it| it.legs(id, reference)).as_deref() {
-            Some([first, .., last]) => Payment { id, ..end_to_end(first, last, first) },
+        match self.exchange_legs().as_slice() {
+            [first, .., last] => Payment { id: self.payment.id, ..end_to_end(first, last, first) },
             _ => self.payment,
         }
+    }
+
+    /// The legs of an exchange, in the order of its path. It is empty for any other request.
+    #[must_use]
+    pub fn exchange_legs(&self) -> Vec<Payment> {
+        let Payment { id, reference, .. } = self.payment;
+        self.terms.purpose.exchange().and_then(|it| it.legs(id, reference)).unwrap_or_default()
     }
 
     /// Whether it is sent in the form with terms, which needs version 6 of the rules.
