@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::Serialize;
 use tributary_client::compliance::NamedRule;
 use tributary_client::{
-    AccountId, AskError, ChainId, Client, HistoryEntry, Payment, PaymentKind, Position, Receipt,
-    TimeMs,
+    AccountId, AskError, ChainId, Client, HistoryEntry, LocatedOutcome, Payment, PaymentKind,
+    Position, Receipt, TimeMs,
 };
 use tributary_reports::is_returned_leg;
 use tributary_reports::outcome::if_known;
@@ -92,23 +92,22 @@ impl Caller {
         read.inspect_err(|error| tracing::debug!(%error, "a rule was not named")).ok().flatten()
     }
 
-    /// `outcome` and `time` are those of the payment's deciding outcome.
+    /// `at` is the payment's deciding outcome.
     pub async fn policies_of(
         &self,
         payment: &Payment,
-        outcome: (ChainId, Position),
-        time: TimeMs,
+        at: &LocatedOutcome,
     ) -> Result<PaymentPolicies, Problem> {
         self.require(Scope::Compliance)?;
         let client = &self.client();
-        let can_cross = Box::pin(can_cross(client, payment, outcome.0)).await?;
+        let can_cross = can_cross(payment, &at.receipt);
         let of_side = |account: AccountId, can_be_tested: bool| async move {
             if !(can_be_tested && client.access().covers(account)) {
                 return Ok::<_, AskError>(None);
             }
             let place = match can_cross && account.is_user() {
-                true => place_of_transfer(client, payment, account, time).await?,
-                false => Some(outcome),
+                true => place_of_transfer(client, payment, account, at.time).await?,
+                false => Some((at.chain, at.position)),
             };
             let Some((chain, position)) = place else { return Ok(None) };
             let read = client.compliance().versions_at((account, payment.asset), chain, position);
@@ -121,15 +120,14 @@ impl Caller {
     }
 }
 
-/// Whether it is a transfer or a leg of an exchange, whose deciding outcome on `chain` can be later than its tests.
-async fn can_cross(client: &Client, payment: &Payment, chain: ChainId) -> Result<bool, AskError> {
-    if !matches!(payment.kind, PaymentKind::Payment | PaymentKind::Payout) {
-        return Ok(payment.kind == PaymentKind::Transfer);
+/// Whether it is a transfer or a leg of an exchange, whose deciding outcome can be later than its tests.
+fn can_cross(payment: &Payment, receipt: &Receipt) -> bool {
+    match payment.kind {
+        PaymentKind::Payment | PaymentKind::Payout => {
+            receipt.exchange_step().is_some() || is_returned_leg(payment, receipt)
+        }
+        kind => kind == PaymentKind::Transfer,
     }
-    let found = client.outcome_on(chain, payment.id).await?;
-    Ok(found.filter(|it| it.payment == Some(*payment)).is_some_and(|it| {
-        it.receipt.exchange_step().is_some() || is_returned_leg(payment, &it.receipt)
-    }))
 }
 
 async fn read_fees(

@@ -210,14 +210,19 @@ impl UserChain {
             && !core.is_given_up(peer)
     }
 
+    /// The transfer or last leg that a reply of `peer` is about, after the number of legs before it.
+    fn oldest_sent(&self, peer: ChainId, id: PaymentId) -> Result<(usize, Payment), RuleBroken> {
+        let sent = self.transfers.to(peer).copied().enumerate().find(|(_, it)| it.credit.is_user());
+        sent.filter(|(_, it)| it.id == id).ok_or(NOT_THE_OLDEST)
+    }
+
     /// The transfer, or the legs of the exchange, that a reply of `peer` is about.
     pub(super) fn oldest_legs(
         &self,
         peer: ChainId,
         id: PaymentId,
     ) -> Result<Vec<Payment>, RuleBroken> {
-        let sent = self.transfers.to(peer).enumerate().find(|(_, it)| it.credit.is_user());
-        let (place, _) = sent.filter(|(_, it)| it.id == id).ok_or(NOT_THE_OLDEST)?;
+        let (place, _) = self.oldest_sent(peer, id)?;
         Ok(self.transfers.to(peer).take(place + 1).copied().collect())
     }
 
@@ -308,18 +313,19 @@ impl UserChain {
         source: ChainId,
         outcome: &TransferOutcome,
     ) -> Result<(), RuleBroken> {
-        let legs = self.oldest_legs(source, outcome.id)?;
+        let (earlier_legs, payment) = self.oldest_sent(source, outcome.id)?;
         if outcome.code.is_pending() {
             return Err(RuleBroken("reply that is not final"));
         }
-        let [payment] = legs[..] else {
+        if earlier_legs > 0 {
+            let legs = self.oldest_legs(source, outcome.id)?;
             self.check_end(core, source, &legs)?;
             let end = match outcome.code {
                 OutcomeCode::Committed => LastLeg::Confirmed,
                 code => LastLeg::Refused(code),
             };
             return self.end_exchange(core, block, source, &legs, end);
-        };
+        }
         let position = block.late_position();
         let receipt = if outcome.code.is_committed() {
             moved(OutcomeCode::Committed, Position::NONE, Position::NONE)
