@@ -10,8 +10,9 @@ use tributary_types::{ChainId, InstitutionId, TimeMs};
 use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{
-    EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, PARTIES_OF_ALL_RECORDS_MAX, PARTIES_OF_OWNER_MAX,
-    ROWS_MAX, SEALED_PAGES_MAX, SIGNED_ACCOUNTS_OF_INSTITUTION_MAX, UNANSWERED_MAX,
+    EXPIRED_PER_BLOCK_MAX, IN_TRANSIT_WITH_EXCHANGES_MAX, OUTBOX_REQUESTS_MAX,
+    PARTIES_OF_ALL_RECORDS_MAX, PARTIES_OF_OWNER_MAX, ROWS_MAX, SEALED_PAGES_MAX,
+    SIGNED_ACCOUNTS_OF_INSTITUTION_MAX, UNANSWERED_MAX,
 };
 use crate::resharding::ANSWERS_OF_INSTITUTION_MAX;
 use crate::sealed::{LogId, PAGE_RECORDS_MAX};
@@ -53,6 +54,8 @@ pub struct Capacity {
     pub merchants: Option<Fill>,
     /// Of the merchant with the longest queue. `None` too if the genesis lets no refund wait.
     pub waiting_refunds: Option<Fill>,
+    /// Transfers and legs of exchanges, to all chains together. The limit refuses only exchanges.
+    pub legs_in_transit: Option<Fill>,
     /// Unanswered ones, by the payee's chain.
     pub transfers: Vec<(ChainId, Fill)>,
     /// Unacknowledged ones, by the receiving chain.
@@ -112,6 +115,9 @@ impl Ledger {
             waiting_refunds: user
                 .filter(|_| rules.parameters.waiting_refunds_max > 0)
                 .map(|user| self.longest_queue(user)),
+            legs_in_transit: user
+                .filter(|_| rules.version.has_exchanges)
+                .map(|user| Fill::of(user.transfers.count(), IN_TRANSIT_WITH_EXCHANGES_MAX)),
             transfers: transfers.collect(),
             messages: messages.collect(),
         }

@@ -86,6 +86,8 @@ limits! {
     WAITING_REFUNDS "waiting_refunds": "refunds that wait for one merchant's money",
         "further refunds that would have to wait",
         "Check the relays and the HF chain, or give the merchant a float";
+    LEGS_IN_TRANSIT "legs_in_transit": "transfers and legs of exchanges in transit",
+        "exchanges for customers of other chains", "Check the relays and the other chains";
     TRANSFERS "transfers": "unanswered transfers", "transfers to that chain", CHECK_RELAYS;
     MESSAGES "messages": "unacknowledged messages", "whatever needs a message to that chain",
         CHECK_RELAYS;

@@ -94,6 +94,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         accounts,
         merchants,
         waiting_refunds,
+        legs_in_transit,
         transfers,
         messages,
     } = capacity;
@@ -117,6 +118,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
     all.extend(clearing_journal.map(|fill| at(Limit::CLEARING_JOURNAL, fill)));
     all.extend(merchants.map(|fill| at(Limit::MERCHANTS, fill)));
     all.extend(waiting_refunds.map(|fill| at(Limit::WAITING_REFUNDS, fill)));
+    all.extend(legs_in_transit.map(|fill| at(Limit::LEGS_IN_TRANSIT, fill)));
     for (peers, limit) in [(transfers, Limit::TRANSFERS), (messages, Limit::MESSAGES)] {
         all.extend(fullest(peers).map(|(id, fill)| LimitUse { peer: Some(id), ..at(limit, fill) }));
     }

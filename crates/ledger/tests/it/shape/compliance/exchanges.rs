@@ -5,6 +5,7 @@ use tributary_chain::clearing::{Backing, ClearingChange};
 use tributary_chain::operation::SetStatus;
 use tributary_chain::policy::rule::{FeeRate, Kinds};
 use tributary_chain::terms::ExchangeRefund;
+use tributary_ledger::capacity::Fill;
 use tributary_ledger::proof::ExchangeProof;
 use tributary_types::{AssetId, ExchangeStep, Link};
 
@@ -152,6 +153,22 @@ fn all_legs_come_back_after_a_refusal_and_transfers_keep_their_turn() {
         [Committed, CreditAccountFrozen, CreditAccountFrozen, CreditAccountFrozen, Committed]
     );
     assert_eq!((desk.gains(), desk.it.has(ann), desk.pay(&quotes)), ([0; 4], 997, QuoteUsed));
+}
+
+#[test]
+fn legs_and_transfers_count_as_in_transit_until_their_reply() {
+    let mut desk = Desk::new();
+    let in_transit = |desk: &Desk, chain| {
+        desk.it.world.ledger(chain).capacity(desk.it.world.now).legs_in_transit
+    };
+    let fill = |used| Some(Fill { used, max: 16_384 });
+    let (ann, ben, quotes) = (desk.it.ann, desk.it.ben, desk.for_customer(desk.ken));
+    assert_eq!(desk.pay(&quotes), InTransit);
+    assert_eq!(in_transit(&desk, ONE), fill(3));
+    assert_eq!(desk.it.pay(ann, ben, 1), InTransit);
+    assert_eq!([ONE, TWO, HF].map(|chain| in_transit(&desk, chain)), [fill(4), fill(0), None]);
+    desk.it.world.carry_each(&[(ONE, TWO), (TWO, ONE)]);
+    assert_eq!(in_transit(&desk, ONE), fill(0));
 }
 
 #[test]
