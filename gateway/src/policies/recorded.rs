@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::Serialize;
 use tributary_client::compliance::NamedRule;
 use tributary_client::{
-    AccountId, AskError, ChainId, Client, HistoryEntry, LocatedOutcome, Payment, PaymentKind,
-    Position, Receipt, TimeMs,
+    AccountId, AskError, ChainId, Client, HistoryEntry, Payment, PaymentKind, Position, Receipt,
+    TimeMs,
 };
 use tributary_reports::is_returned_leg;
 use tributary_reports::outcome::if_known;
@@ -92,22 +92,24 @@ impl Caller {
         read.inspect_err(|error| tracing::debug!(%error, "a rule was not named")).ok().flatten()
     }
 
-    /// `at` is the payment's deciding outcome.
+    /// `outcome`, `receipt` and `time` are those of the payment's deciding outcome.
     pub async fn policies_of(
         &self,
         payment: &Payment,
-        at: &LocatedOutcome,
+        outcome: (ChainId, Position),
+        receipt: &Receipt,
+        time: TimeMs,
     ) -> Result<PaymentPolicies, Problem> {
         self.require(Scope::Compliance)?;
         let client = &self.client();
-        let can_cross = can_cross(payment, &at.receipt);
+        let can_cross = can_cross(payment, receipt);
         let of_side = |account: AccountId, can_be_tested: bool| async move {
             if !(can_be_tested && client.access().covers(account)) {
                 return Ok::<_, AskError>(None);
             }
             let place = match can_cross && account.is_user() {
-                true => place_of_transfer(client, payment, account, at.time).await?,
-                false => Some((at.chain, at.position)),
+                true => place_of_transfer(client, payment, account, time).await?,
+                false => Some(outcome),
             };
             let Some((chain, position)) = place else { return Ok(None) };
             let read = client.compliance().versions_at((account, payment.asset), chain, position);

@@ -138,7 +138,7 @@ pub async fn get_payment_policies(
 ) -> Result<Json<PaymentPolicies>, Problem> {
     caller.require(Scope::Compliance)?;
     let (payment, at) = find(&caller, id, payer.find(&caller).await?).await?;
-    Ok(Json(caller.policies_of(&payment, &at).await?))
+    Ok(Json(caller.policies_of(&payment, (at.chain, at.position), &at.receipt, at.time).await?))
 }
 
 /// List the refunds of a payment

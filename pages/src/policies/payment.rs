@@ -42,7 +42,8 @@ pub async fn facts(
     if receipt.is_added_leg(payment.id) && receipt.exchange_step().is_none() {
         return all;
     }
-    let Ok(applied) = caller.policies_of(payment, (*chain, found.position), found.time).await
+    let Ok(applied) =
+        caller.policies_of(payment, (*chain, found.position), receipt, found.time).await
     else {
         all.push(("Policies", html! { "not known just now" }));
         return all;
