@@ -43,6 +43,7 @@ use crate::import::ImportArguments;
 use crate::index::IndexCommand;
 use crate::index::list::ListArguments;
 use crate::keys::KeysCommand;
+use crate::machines::MachinesCommand;
 use crate::messages::MessagesCommand;
 use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
@@ -248,6 +249,9 @@ pub enum UserCommand {
     /// --cluster is /etc/tributary by default.
     #[command(subcommand)]
     Deploy(DeployCommand),
+    /// List the machines; or spread the chains over them, replace or remove one, while payments go on.
+    #[command(subcommand)]
+    Machines(MachinesCommand),
     /// Drain a node before work on its machine, or resume it.
     ///
     /// --cluster is /etc/tributary by default.

@@ -16,11 +16,13 @@ use tributary_host::NodeConfig;
 use tributary_host::backup::{
     self, Backup, BackupError, FollowOptions, Manifest, Repacked, Replayed, Report, Start,
 };
+use tributary_host::cluster::chains_of;
 use tributary_objects::{Location, LocationError};
 use tributary_observer::ObserverConfig;
 use tributary_service::Topology;
 use tributary_service::keys::write_seed;
 use tributary_service::settings::load_from;
+use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::Role;
 use tributary_types::ChainId;
 
@@ -183,7 +185,11 @@ fn open(place: &Place) -> Result<Backup> {
 /// Root can read any key and backup, but a node must own its data. Its user is the owner of its
 /// signing keys, or else of the directory above its data.
 fn hand_over(node: &NodeConfig) -> Result<()> {
-    let keys = node.replicas.iter().map(|replica| replica.key.as_path());
+    let keys = node
+        .replicas
+        .iter()
+        .map(|replica| replica.key.as_path())
+        .chain(node.validator_seed.as_deref());
     let owner = keys.chain(node.data_dir.parent()).find_map(Owner::of);
     owner.map_or(Ok(()), |owner| owner.give_if_roots(&node.data_dir))
 }
@@ -205,7 +211,8 @@ fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
     let node: NodeConfig = load_from(config, std::env::vars(), &[])?;
     let packs = node.packs.as_ref();
     let packs = packs.with_context(|| format!("{} has no section [packs]", config.display()))?;
-    let chains: Vec<_> = node.replicas.iter().map(|replica| replica.chain).collect();
+    let proof = StoredTopology::of(&node.topology).newest();
+    let chains = Vec::from_iter(chains_of(&node, proof.as_ref().map(|it| &it.topology)));
     let all = backup::repack(backup, &load_genesis(&node.genesis)?, packs, &chains)?;
     let (mut rows, mut listed) = (Rows::new(&["chain", "found", "made", "damaged"]), Vec::new());
     for (chain, Repacked { found, made, damaged }) in &all {

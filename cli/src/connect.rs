@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use tributary_client::{AskError, Client, ClientConfig, ConnectError};
+use tributary_reports::routers;
 use tributary_reports::times::iso;
 use tributary_service::Topology;
 
@@ -37,7 +38,7 @@ pub async fn connect(root: &Path) -> Result<Client> {
 
 /// Waits for a router no longer than `limit`.
 pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
-    let mut config = ClientConfig::load(&Layout::new(root).client())
+    let mut config = routers::load_config(&Layout::new(root).client())
         .map_err(|error| anyhow!("{}: {error}", directory::without_client(root)))?;
     if let Some(name) = OBSERVER.get() {
         config = for_observer(config, root, name.as_deref())?;

@@ -17,7 +17,10 @@ pub const GROUPS: [(&str, &[&str]); 13] = [
     ),
     ("Beside the ledger", &["database", "index"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
-    ("Change a cluster", &["chain", "validator", "placement", "operations", "rules", "quotas"]),
+    (
+        "Change a cluster",
+        &["machines", "chain", "validator", "placement", "operations", "rules", "quotas"],
+    ),
     ("Compliance", &["policy", "regulators", "orders", "screen", "hits", "alerts"]),
     ("Between institutions", &["clearing", "reserves", "messages"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),

@@ -29,6 +29,7 @@ mod help;
 mod import;
 mod index;
 mod keys;
+mod machines;
 mod messages;
 mod names;
 mod node;
@@ -119,7 +120,8 @@ pub fn main() -> ExitCode {
 /// The others look at the processes themselves, or have connections of their own.
 fn can_use_observer(command: &Command) -> bool {
     use UserCommand::{
-        Api, Backup, Cluster, Dealer, Demo, Deploy, Node, Quote, Rates, Status, Top, Warehouse,
+        Api, Backup, Cluster, Dealer, Demo, Deploy, Machines, Node, Quote, Rates, Status, Top,
+        Warehouse,
     };
     let Command::User(command) = command else { return false };
     !matches!(
@@ -130,6 +132,7 @@ fn can_use_observer(command: &Command) -> bool {
             | Dealer(_)
             | Demo { .. }
             | Deploy(_)
+            | Machines(_)
             | Node(_)
             | Quote(_)
             | Rates(_)
@@ -182,6 +185,7 @@ async fn execute(
     match command {
         UserCommand::Cluster(it) => cluster::run(it, cluster, format, required_dir).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
+        UserCommand::Machines(it) => machines::run(&client().await?, &root(), it, format).await?,
         UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
@@ -264,7 +268,8 @@ async fn proofs(cluster: Option<PathBuf>, command: ProofsCommand, format: Format
 
 async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) -> Result<()> {
     use UserCommand::{
-        Assets, Charter, Clearing, Institutions, Policy, Quotas, Regulators, Rules, Shape,
+        Assets, Charter, Clearing, Deploy, Institutions, Machines, Policy, Quotas, Regulators,
+        Rules, Shape,
     };
     if arguments.words.iter().any(|word| word.to_string_lossy().starts_with("--cluster")) {
         misused("give --cluster before `propose`");
@@ -273,7 +278,8 @@ async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) ->
     let inner = Arguments::read(words).unwrap_or_else(|error| error.exit());
     let command = match inner.command {
         Command::User(it @ (Assets(_) | Charter(_) | Institutions(_) | Rules(_) | Shape(_))) => it,
-        Command::User(it @ (Policy(_) | Quotas(_) | Regulators(_))) => it,
+        Command::User(it @ (Machines(_) | Policy(_) | Quotas(_) | Regulators(_))) => it,
+        Command::User(it @ Deploy(deploy::DeployCommand::Admit(_))) => it,
         Command::User(Clearing(it)) if it.needs_members() => Clearing(it),
         _ => misused(
             "only changes of the cluster, its assets, keys, policies and charter are proposed",

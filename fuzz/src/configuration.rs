@@ -1,20 +1,26 @@
 //! Configuration files. Any bytes give valid settings or an error message. Settings that are
 //! written and read again are the same.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
-use tributary_client::{ClientConfig, load_genesis};
+use serde_json::json;
+use tributary_client::{ClientConfig, ShapeProof, TopologyProof, load_genesis};
 use tributary_host::NodeConfig;
 use tributary_observer::ObserverConfig;
 use tributary_relay::RelayConfig;
 use tributary_router::RouterSettings;
 use tributary_service::Topology;
 use tributary_service::settings::{Settings, load_from};
+use tributary_service::topology::stored;
 
 use crate::folder::{assert_has_message, file, with_credentials};
 use crate::samples::WORLD;
 
 /// Prefix of environment variables that are settings.
 const VARIABLE: &str = "TRIBUTARY_";
+const SHARD_NODE: &str = "[[node]]\nname = \"shard-1\"\nrole = \"shard-node\"\naddress = \"127.0.0.1:7001\"\n\
+    http = \"127.0.0.1:8001\"\nreplicas = [{ chain = 1, validator = 1 }, { chain = 2, validator = 0 }]\n";
 
 pub(crate) fn topology(bytes: &[u8]) {
     match Topology::read(&file("topology", bytes)) {
@@ -24,6 +30,39 @@ pub(crate) fn topology(bytes: &[u8]) {
         }
         Err(error) => assert_has_message(&error),
     }
+}
+
+/// A stored proof, and its topology joined with a file. No input has the HF chain's signatures.
+pub(crate) fn topology_proof(bytes: &[u8]) {
+    if let Err(reason) = stored::parse(bytes) {
+        assert!(!reason.is_empty());
+    }
+    let Ok(proof) = serde_json::from_slice::<TopologyProof>(bytes) else { return };
+    assert!(proof.verify(&WORLD.genesis).is_err(), "a forged topology");
+    let written =
+        Topology::read_file(&file("topology", SHARD_NODE.as_bytes())).expect("the sample");
+    let merged = written.with_ledger(&proof.topology);
+    let names: BTreeSet<_> = merged.names().map(|(_, name)| name).collect();
+    assert_eq!(names.len(), merged.names().count(), "a name twice");
+    let places: Vec<_> = merged.nodes.iter().flat_map(|node| &node.replicas).collect();
+    assert_eq!(BTreeSet::from_iter(&places).len(), places.len(), "a validator at two nodes");
+}
+
+pub(crate) fn topology_proofs() -> Vec<Vec<u8>> {
+    let routes = crate::proofs::routes().expect("a block of the HF chain");
+    let (rest, key) = (WORLD.genesis.hash(), WORLD.genesis.chains[0].validators[0]);
+    let node = json!({
+        "name": "shard-2", "kind": "shard-node", "address": "a.example:1", "http": "10.0.0.1:2",
+        "institution": null, "batch_key": null,
+        "replicas": [{ "chain": 1, "validator": 3, "key": key, "is_new": true }],
+    });
+    let topology = json!({
+        "serial": 2, "uses_bft": false, "processes": [node], "removed_processes": ["relay-1"],
+        "removed_replicas": [[2, 0]],
+    });
+    let shape = ShapeProof { routes, added: Vec::new(), rest, placement: Vec::new() };
+    let proof = json!({ "topology": topology, "epoch_ms": 0, "rest": rest, "shape": shape });
+    vec![proof.to_string().into_bytes()]
 }
 
 fn text_of(value: &impl Serialize) -> String {

@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 56] = [
+pub const TARGETS: [Target; 57] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -52,6 +52,7 @@ pub const TARGETS: [Target; 56] = [
     target("rows", import::check, import::samples, TEXT),
     target("http_headers", crate::http_headers::check, crate::http_headers::samples, TEXT),
     target("topology", configuration::topology, configuration::topologies, TEXT),
+    target("topology_proof", configuration::topology_proof, configuration::topology_proofs, TEXT),
     target("settings", configuration::settings, configuration::settings_samples, TEXT),
     target("genesis", configuration::genesis, configuration::genesis_samples, MESSAGE),
     target("client_file", configuration::client, configuration::client_samples, TEXT),

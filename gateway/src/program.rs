@@ -9,6 +9,7 @@ use anyhow::Result;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tributary_client::{AskError, Client, ClientConfig, ConnectError};
+use tributary_reports::routers;
 use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::settings::Settings as _;
@@ -82,7 +83,7 @@ fn main(load: impl Fn() -> Result<GatewaySettings>, pages: Pages, only_check: bo
         telemetry::install_logs()?;
         let settings = load()?;
         settings.validate()?;
-        let config = ClientConfig::load(&settings.client)?;
+        let config = routers::load_config(&settings.client)?;
         let tls = settings.https.clone().map(Tls::load).transpose()?;
         crate::database::location(&settings)?;
         if only_check {
@@ -127,6 +128,8 @@ async fn serve(
         failure = failures.first() => return Err(failure.into()),
     };
     supervisor.task("certificates", client.follow_certificate_files());
+    let following = routers::follow(client.clone(), settings.client.clone());
+    supervisor.task::<io::Error>("routers", async { match following.await {} });
     let gateway = Gateway::bind_with(client, settings, tls, pages).await?;
     enter(gateway.stage());
     tracing::info!("listening at {}", gateway.url());
@@ -168,7 +171,7 @@ async fn connect(
             connected => return connected,
         };
         tracing::warn!("{reason}");
-        match ClientConfig::load(&settings.client) {
+        match routers::load_config(&settings.client) {
             Ok(renewed) => config = renewed,
             Err(error) => tracing::error!("{error}: the files from before stay in use"),
         }

@@ -15,6 +15,7 @@ use tributary_ledger::Genesis;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
 use tributary_service::{Supervisor, Topology};
+use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{NodeLinks, PeerLink, RefusalLog};
 use tributary_types::ChainId;
 use tributary_wire::node::NodeReply;
@@ -74,8 +75,12 @@ impl Channels {
 
     /// Follows added chains, validators and changed addresses. Never returns.
     pub(crate) async fn follow(mut self, mut file: TopologyFile) {
-        let log = RefusalLog::default();
+        let (log, mut poll) = (RefusalLog::default(), TopologyPoll::new(&self.links));
         loop {
+            let known = (&self.genesis, file.version());
+            if let Some(proof) = poll.poll(&mut self.links, self.topology.sources(), known) {
+                file.offer(&proof, &self.genesis);
+            }
             if let Some(topology) = file.changed_with_nodes() {
                 for (id, chain) in &self.chains {
                     chain.client.set_links(links_of(*id, &topology, &mut self.links));

@@ -1,4 +1,4 @@
-//! The chains that the router reaches: all that the topology names. It follows changes of that file.
+//! The chains that the router reaches: all that the topology names. It follows changes of the topology.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -7,7 +7,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
 use tributary_service::{Supervisor, Topology};
-use tributary_transport::NodeLinks;
+use tributary_transport::topology::TopologyPoll;
+use tributary_transport::{NodeLinks, PeerLink};
 use tributary_types::ChainId;
 
 use crate::batch_queue::Signer;
@@ -18,6 +19,9 @@ use crate::leader;
 use crate::settings::{ProofSettings, RouterLimits};
 
 pub type Chains = BTreeMap<ChainId, Arc<ChainQueues>>;
+
+/// The links to all nodes, by name.
+pub type Nodes = BTreeMap<String, PeerLink>;
 
 pub(crate) struct ChainStarter {
     pub(crate) links: NodeLinks,
@@ -57,16 +61,26 @@ impl ChainStarter {
                 }
             }
         }
+        let link =
+            |(name, address, _): (&str, _, _)| (name.to_owned(), self.links.to(name, address));
+        let nodes = topology.sources().map(link).collect();
+        self.handler.nodes.send_replace(nodes);
         self.handler.messages.iter().for_each(|it| it.follow(topology));
         self.links.retain(|name| topology.node(name).is_some());
         self.handler.admission.set_chain_count(topology.chains().len());
     }
 
-    pub(crate) async fn follow(mut self, mut file: TopologyFile) -> Infallible {
+    pub(crate) async fn follow(mut self, mut file: TopologyFile, mut now: Topology) -> Infallible {
+        let (mut poll, routes) = (TopologyPoll::new(&self.links), Arc::clone(&self.handler.routes));
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
+            let known = (routes.genesis(), file.version());
+            if let Some(proof) = poll.poll(&mut self.links, now.sources(), known) {
+                file.offer(&proof, routes.genesis());
+            }
             if let Some(topology) = file.changed_with_nodes() {
                 self.apply(&topology);
+                now = topology;
             }
         }
     }

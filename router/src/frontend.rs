@@ -30,11 +30,12 @@ use tributary_wire::{decode, encode, released};
 use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
-use crate::chains::Chains;
+use crate::chains::{Chains, Nodes};
 use crate::messages::Messages;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::rights;
 use crate::routes::Routes;
+use crate::validator_key;
 
 /// Answers the requests of all front-ends. All connections share it.
 #[derive(Debug)]
@@ -48,6 +49,7 @@ pub struct FrontEndHandler {
     pub queues_per_chain: NonZero<u8>,
     pub admission: AdmissionControl,
     pub queues: watch::Receiver<Chains>,
+    pub nodes: watch::Sender<Nodes>,
     /// `None` for an auditor's router, and if the settings allow no messages.
     pub messages: Option<Messages>,
     pub metrics: RequestMetrics,
@@ -79,6 +81,7 @@ enum WholeRequest {
     KnownRules,
     Engines,
     SentBatch { chain: ChainId, position: Position },
+    ValidatorKey { node: String, chain: ChainId, validator: u16 },
 }
 
 impl FrontEndHandler {
@@ -148,6 +151,9 @@ impl FrontEndHandler {
                 WholeRequest::SentBatch { chain, position }
             }
             RouterRequest::KnownRules => WholeRequest::KnownRules,
+            RouterRequest::ValidatorKey { node, chain, validator } => {
+                WholeRequest::ValidatorKey { node: node.into(), chain, validator }
+            }
         };
         Ok(DecodedRequest::Whole(Box::new(whole)))
     }
@@ -209,6 +215,10 @@ impl FrontEndHandler {
             WholeRequest::SentBatch { chain, position } => Ok(RouterReply::SentBatch(
                 self.chain_queues(chain)?.chain().sent_batches.find(position),
             )),
+            WholeRequest::ValidatorKey { node, chain, validator } => {
+                let link = self.nodes.borrow().get(&node).cloned();
+                validator_key::ask(&node, link, chain, validator).await
+            }
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
     }
@@ -367,6 +377,7 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         RouterRequest::Cluster
         | RouterRequest::KnownRules
         | RouterRequest::Engines
+        | RouterRequest::ValidatorKey { .. }
         | RouterRequest::SentBatch { .. } => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
         RouterRequest::Message(_) => RequestKind::Message,

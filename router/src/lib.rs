@@ -82,6 +82,7 @@ mod rate;
 mod signing_key;
 mod status;
 mod trust;
+mod validator_key;
 
 pub use process::{LoadedConfig, Router, StartError};
 pub use settings::{ProofSettings, RouterLimits, RouterSettings};

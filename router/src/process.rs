@@ -128,6 +128,7 @@ impl Router {
             queues_per_chain: limits.queues_per_chain,
             admission: AdmissionControl::new(role, &limits, topology.chains().len()),
             queues,
+            nodes: watch::Sender::default(),
             messages: signer.as_deref().and_then(|it| Messages::new(it, &endpoint, &limits)),
             metrics: RequestMetrics::new(),
         });
@@ -157,7 +158,8 @@ impl Router {
         }
         let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);
         if let Some(file) = topology_file {
-            supervisor.task("topology", async { Err::<(), _>(starter.follow(file).await) });
+            supervisor
+                .task("topology", async { Err::<(), _>(starter.follow(file, topology).await) });
         }
         supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
         supervisor.task("route table", async { Err::<(), Infallible>(follow_routes.await) });

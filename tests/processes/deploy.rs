@@ -6,6 +6,8 @@ mod change_over;
 mod currencies;
 mod guide;
 mod machine;
+mod machines;
+mod members;
 mod namespaces;
 
 use std::collections::BTreeSet;

@@ -31,8 +31,15 @@ const COMPLETIONS: [(&str, &str); 3] = [
 const UNIT: &str = "tributary@.service";
 const BACKUP_UNIT: &str = "tributary-backup.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
-const GUIDES: [&str; 6] =
-    ["README.md", "BACKUP.md", "KUBERNETES.md", "MONITORING.md", "OLD-BLOCKS.md", "SIZING.md"];
+const GUIDES: [&str; 7] = [
+    "README.md",
+    "BACKUP.md",
+    "KUBERNETES.md",
+    "MACHINES.md",
+    "MONITORING.md",
+    "OLD-BLOCKS.md",
+    "SIZING.md",
+];
 /// What an operator needs of `docs`.
 const PAGES: [&str; 6] =
     ["DATABASE.md", "OBSERVER.md", "UPGRADING.md", "VERIFIER.md", "WAREHOUSE.md", "reference"];

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{AccountClass, InstitutionId};
 use tributary_service::Topology;
+use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::trust::Anchor;
 use tributary_transport::{Identity, Role};
@@ -140,6 +141,13 @@ fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static s
     files.extend(anchor::read(layout.root())?.map(|it| (Anchor::FILE, format!("{it}\n"))));
     if !matches!(identity.role, Role::Merchant(_)) {
         files.push(("topology.toml", read(&layout.topology())?));
+        let proof = StoredTopology::of(&layout.topology()).newest();
+        files.extend(
+            proof
+                .map(|it| serde_json::to_string(&it))
+                .transpose()?
+                .map(|it| ("topology.proof", it)),
+        );
     }
     let client = if let Some(Role::Router(institution)) = identity.role.router() {
         let own = topology.routers.iter().filter(|router| router.institution == institution);

@@ -1,7 +1,7 @@
 //! `certificates`: makes a CA, and issues and revokes certificates with its key.
 
 mod issue;
-mod revoke;
+pub mod revoke;
 
 use std::path::{Path, PathBuf};
 

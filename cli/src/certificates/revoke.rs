@@ -3,13 +3,15 @@
 //! Nodes and routers get it over QUIC. Relays do not listen: they learn it from the nodes, and
 //! their HTTP address shows that they have.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use serde_json::json;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use tributary_client::load_genesis;
 use tributary_service::Topology;
@@ -29,6 +31,8 @@ use crate::times::parse_timeout;
 
 /// Pause before a process is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+const CONFIRM_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub struct RevokeArguments {
@@ -84,6 +88,49 @@ pub async fn run(
     }
     tell(&format!("The certificate of {identity} is revoked (key {key})."));
     printed
+}
+
+/// Revokes the certificates of these holders that the CA has a copy of, and returns their number. It is enough
+/// that one other node confirms each, because that tells all the rest.
+pub async fn all_of(
+    layout: &Layout,
+    authority: &CertificateAuthority,
+    ca: &Path,
+    names: &BTreeSet<String>,
+) -> Result<usize> {
+    let (mut revocations, copies) = (Vec::new(), ca.join("issued"));
+    for entry in
+        std::fs::read_dir(&copies).with_context(|| format!("cannot read {}", copies.display()))?
+    {
+        let path = entry?.path();
+        match authority.revoke(&read(&path)?) {
+            Ok((identity, revocation)) if names.contains(&identity.name) => {
+                revocations.push((identity, revocation))
+            }
+            Ok(_) => {}
+            Err(error) => tracing::debug!("{} is not of this CA: {error}", path.display()),
+        }
+    }
+    let mut nodes = processes(&Topology::load(&layout.topology())?);
+    nodes.retain(|it| it.role.is_node() && !names.contains(&it.name));
+    let endpoint = endpoint(layout, authority)?;
+    for (identity, revocation) in &revocations {
+        let deadline = Instant::now() + CONFIRM_WAIT;
+        let ask =
+            |node: &Process| confirm(endpoint.clone(), node.clone(), revocation.clone(), deadline);
+        let mut asking: JoinSet<_> = nodes.iter().map(ask).collect();
+        loop {
+            match asking.join_next().await.transpose()? {
+                Some(Ok(())) => break,
+                Some(Err(reason)) => tracing::debug!("a node has not confirmed: {reason}"),
+                None => bail!(OutcomeUnknown(format!(
+                    "no node has confirmed the revocation of {identity}: repeat the command"
+                ))),
+            }
+        }
+    }
+    endpoint.close().await;
+    Ok(revocations.len())
 }
 
 /// Has a certificate that is never written down, because the operator's own may be the stolen one.

@@ -12,6 +12,7 @@ use serde::Serialize;
 use tributary_client::{ClientConfig, ClockOffset, InstitutionId, PublicKey};
 use tributary_host::survey::{PeerView, ask_peers};
 use tributary_host::{Checked, NodeConfig};
+use tributary_observer::ObserverConfig;
 use tributary_relay::{LoadedConfig, RelayConfig};
 use tributary_reports::status::findings::Level;
 use tributary_router::RouterSettings;
@@ -127,6 +128,12 @@ async fn examine(
     check_as_at_start(holder, config)?;
     let http = match holder.node_role() {
         Some(role) => examine_node(&load_node(config, role)?, peers).await?,
+        None if holder == Holder::Observer => {
+            let ObserverConfig { name, topology, http, .. } = load(config)?;
+            let topology = topology.map(|file| Topology::load_as(&file, &name)).transpose()?;
+            let listed = topology.and_then(|it| Some(it.observer(&name)?.http));
+            http.or(listed).context("the observer has no HTTP address")?
+        }
         None if holder == Holder::Relay => {
             LoadedConfig::load(load::<RelayConfig>(config)?)?.entry.http
         }

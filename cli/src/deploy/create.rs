@@ -1,5 +1,5 @@
-//! `deploy create`: CA, genesis, topology and certificates of a new cluster. Each machine is one
-//! institution, with a replica of every chain, a router and a relay.
+//! `deploy create`: CA, genesis, topology and certificates of a new cluster. Each machine has a
+//! replica of every chain, a router and a relay. It is an institution of its own, unless all serve one.
 
 use std::path::PathBuf;
 
@@ -13,7 +13,8 @@ use tributary_routing::RouteTable;
 use tributary_service::topology::{RelayEntry, ReplicaPlace, RouterEntry, Topology};
 use tributary_transport::Role;
 
-use super::files::{Bundle, Holder, Issuer, Request, write_json};
+use super::bundle::Bundle;
+use super::files::{Holder, Issuer, Request, parse_name, write_json};
 use crate::cluster::arguments::{
     check_validator_count, engine_parser, first_parameters, parse_replicas,
 };
@@ -31,6 +32,9 @@ pub struct CreateArguments {
     /// The cluster's name, for people.
     #[arg(long, default_value = "tributary")]
     name: String,
+    /// All machines serve this one institution. By default each is an institution with its own name.
+    #[arg(long, value_name = "NAME", value_parser = parse_name)]
+    institution: Option<String>,
     /// A currency such as GBP, with the decimal places of ISO 4217, or with others, such as X-MILES:0.
     /// Repeat the option for several.
     #[arg(long = "currency", required = true, value_name = "CODE[:DECIMALS]")]
@@ -93,9 +97,10 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
     let mut institutions = Vec::new();
     for (number, request) in (1..).zip(requests) {
         let name = &request.name;
-        let key = request.institution_key.with_context(|| {
-            format!("{name} asks to join a running cluster: `deploy admit` does that")
-        })?;
+        let key =
+            request.institution_key.filter(|_| !request.validator_keys.is_empty()).with_context(
+                || format!("{name} asks to join a running cluster: `deploy admit` does that"),
+            )?;
         ensure!(
             request.validator_keys.keys().eq(&ids),
             "{name} and {} have keys for different chains: repeat `deploy init` with the same \
@@ -104,8 +109,19 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
         );
         let is_once = requests.iter().filter(|other| other.name == *name).count() == 1;
         ensure!(is_once, "two requests are of {name}");
-        let (id, name) = (InstitutionId::new(number), name.parse()?);
-        institutions.push(InstitutionEntry { id, name, keys: vec![key], operator: number == 1 });
+        match (&arguments.institution, institutions.first_mut()) {
+            (Some(_), Some(InstitutionEntry { keys, .. })) => keys.push(key),
+            (common, _) => {
+                let (id, name) =
+                    (InstitutionId::new(number), common.as_ref().unwrap_or(name).parse()?);
+                institutions.push(InstitutionEntry {
+                    id,
+                    name,
+                    keys: vec![key],
+                    operator: number == 1,
+                });
+            }
+        }
     }
     let (hf_chain, user_chains) = ids.split_last().context("the requests have no chains")?;
     let chain = |id: &ChainId| ChainSpec {
@@ -140,7 +156,10 @@ fn add_machine(
 ) -> Result<()> {
     let places = request.validator_keys.keys().map(|&chain| ReplicaPlace { chain, validator });
     bundle.add_nodes(issuer, request, &places.collect::<Vec<_>>())?;
-    let institution = InstitutionId::new(u32::from(validator) + 1);
+    let is_own =
+        |it: &&InstitutionEntry| request.institution_key.is_some_and(|key| it.keys.contains(&key));
+    let institution =
+        bundle.genesis.institutions.iter().find(is_own).context("a router has no institution")?.id;
     let (name, (address, http)) =
         (request.name_of(Holder::Router), request.addresses(Holder::Router));
     bundle.topology.routers.push(RouterEntry { name, institution, address, http });

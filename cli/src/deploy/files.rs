@@ -1,11 +1,13 @@
-//! The two files that travel between machines, and the names of those that stay.
+//! A machine's request, and the names of the files that stay on it.
 //!
 //! ```text
 //! machine.json                  this machine's request
 //! chain-N.seed institution.seed signing keys
+//! validators.seed               gives the keys of the validators that the ledger places here
 //! HOLDER.pem HOLDER.key.pem     certificate and key of each process, and of the command line
 //! ROLE.toml client.toml         their configuration
 //! ca.pem genesis.json topology.toml birth.json    from the bundle
+//! topology.proof                the ledger's topology, as of the last command
 //! charter.anchor                under a charter: whose trust lists count
 //! ca/                           on the CA's machine: its key, and copies of the certificates
 //! ```
@@ -17,20 +19,18 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tributary_client::{ChainId, Genesis, PublicKey, ShapeProof, TimeMs, wall_clock};
+use tributary_client::{ChainId, ProcessKind, PublicKey};
 use tributary_service::Address;
-use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
+use tributary_service::topology::NodeRole;
 use tributary_transport::authority::CertificateAuthority;
-use tributary_transport::{Identity, Role};
 
-use crate::cluster::certificates::{VALIDITY_DAYS, keep_copy};
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
-use crate::output::{Format, Rows, print};
 
 pub const MACHINE: &str = "machine.json";
 pub const BIRTH: &str = "birth.json";
 pub const CA: &str = "ca.pem";
 pub const CA_KEY: &str = "ca.key.pem";
+pub const VALIDATOR_SEED: &str = "validators.seed";
 pub const INSTITUTION_SEED: &str = "institution.seed";
 /// How far the highest port of a machine is from its first one.
 pub const PORT_OFFSET_MAX: u16 = 1_200;
@@ -48,6 +48,7 @@ pub enum Holder {
     Router,
     Relay,
     FrontEnd,
+    Observer,
 }
 
 /// What a machine tells about itself.
@@ -57,11 +58,23 @@ pub struct Request {
     pub name: String,
     pub address: Host,
     pub first_port: u16,
+    /// Empty for a machine that gets its roles at `deploy admit`, and its validators from the ledger.
     pub validator_keys: BTreeMap<ChainId, PublicKey>,
-    /// `None` for a machine that joins a running cluster, with nodes only.
+    /// `None` for a machine that joins a running cluster with the nodes of given chains.
     pub institution_key: Option<PublicKey>,
     /// PKCS #10, as PEM.
     pub signing_requests: BTreeMap<Holder, String>,
+    /// Of a machine whose institution is to become a member of a charter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<NewMember>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewMember {
+    pub governing_key: PublicKey,
+    /// Its own CA's certificate, as PEM.
+    pub ca: String,
 }
 
 /// An IPv4 address or a host name, without a port.
@@ -69,30 +82,32 @@ pub struct Request {
 #[serde(try_from = "String", into = "String")]
 pub struct Host(Address);
 
-/// All that machines get from the CA's machine.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Bundle {
-    /// By the clock of the CA's machine.
-    pub written: TimeMs,
-    pub genesis: Genesis,
-    /// The proof of the added chains, if there are any.
-    pub birth: Option<ShapeProof>,
-    pub topology: Topology<Address>,
-    pub ca: String,
-    /// Under a charter. Only a machine that joins for the first time takes it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub anchor: Option<String>,
-    /// By the name of the machine.
-    pub certificates: BTreeMap<String, BTreeMap<Holder, String>>,
-}
-
 impl Holder {
     pub const NODES: [Self; 2] = [Self::ShardNode, Self::HfAggregator];
     pub const PROCESSES: [Self; 4] =
         [Self::ShardNode, Self::HfAggregator, Self::Router, Self::Relay];
-    pub const ALL: [Self; 5] =
+    pub const OF_FOUNDER: [Self; 5] =
         [Self::ShardNode, Self::HfAggregator, Self::Router, Self::Relay, Self::FrontEnd];
+    pub const ALL: [Self; 6] = [
+        Self::ShardNode,
+        Self::HfAggregator,
+        Self::Router,
+        Self::Relay,
+        Self::FrontEnd,
+        Self::Observer,
+    ];
+
+    /// Whose certificate a process uses.
+    pub const fn of(kind: ProcessKind) -> Self {
+        match kind {
+            ProcessKind::ShardNode => Self::ShardNode,
+            ProcessKind::HfAggregator => Self::HfAggregator,
+            ProcessKind::Router => Self::Router,
+            ProcessKind::Relay => Self::Relay,
+            ProcessKind::Observer => Self::Observer,
+            ProcessKind::Gateway => Self::FrontEnd,
+        }
+    }
 
     /// The name of its files. For a process, also its role in `tributary run`.
     pub const fn stem(self) -> &'static str {
@@ -102,6 +117,7 @@ impl Holder {
             Self::Router => "router",
             Self::Relay => "relay",
             Self::FrontEnd => "front-end",
+            Self::Observer => "observer",
         }
     }
 
@@ -109,7 +125,7 @@ impl Holder {
         match self {
             Self::ShardNode => Some(NodeRole::ShardNode),
             Self::HfAggregator => Some(NodeRole::HfAggregator),
-            Self::Router | Self::Relay | Self::FrontEnd => None,
+            Self::Router | Self::Relay | Self::FrontEnd | Self::Observer => None,
         }
     }
 
@@ -134,6 +150,10 @@ impl Host {
         address
             .map(Self)
             .ok_or_else(|| "expected an IPv4 address or a host name, without a port".to_owned())
+    }
+
+    pub fn with_port(&self, port: u16) -> Address {
+        self.0.with_port(port)
     }
 
     /// Whether it can be the address of one machine.
@@ -185,96 +205,30 @@ impl Request {
         let offset = match holder {
             Holder::ShardNode => 0,
             Holder::HfAggregator => 1,
-            Holder::Router | Holder::FrontEnd => 100,
+            Holder::Router => 100,
+            // Those of a gateway.
+            Holder::FrontEnd => 108,
             Holder::Relay => PORT_OFFSET_MAX - HTTP_OFFSET,
+            Holder::Observer => 300,
         };
         let port = self.first_port + offset;
-        (self.address.0.with_port(port), self.address.0.with_port(port + HTTP_OFFSET))
-    }
-}
-
-impl Bundle {
-    pub fn new(genesis: Genesis, topology: Topology<Address>, ca: String) -> Self {
-        let certificates = BTreeMap::new();
-        Self {
-            written: wall_clock(),
-            genesis,
-            birth: None,
-            anchor: None,
-            topology,
-            ca,
-            certificates,
-        }
+        (self.address.with_port(port), self.address.with_port(port.saturating_add(HTTP_OFFSET)))
     }
 
-    /// Adds the nodes that host these replicas, with their certificates. A node of the same name
-    /// must be the same node.
-    pub fn add_nodes(
-        &mut self,
-        issuer: &Issuer,
-        request: &Request,
-        places: &[ReplicaPlace],
-    ) -> Result<()> {
-        let (hf, user) = places.iter().partition(|it| it.chain == self.genesis.hf_chain());
-        let nodes: [(_, _, Vec<ReplicaPlace>); 2] = [
-            (Holder::ShardNode, NodeRole::ShardNode, user),
-            (Holder::HfAggregator, NodeRole::HfAggregator, hf),
-        ];
-        for (holder, role, replicas) in nodes.into_iter().filter(|it| !it.2.is_empty()) {
-            let (address, http) = request.addresses(holder);
-            let node = NodeEntry { name: request.name_of(holder), role, address, http, replicas };
-            if self.topology.node(&node.name) != Some(&node) {
-                self.topology.nodes.push(node);
-            }
-            self.topology.validate()?;
-            self.certify(issuer, request, holder, Role::Node)?;
-        }
-        Ok(())
-    }
-
-    pub fn certify(
-        &mut self,
-        issuer: &Issuer,
-        request: &Request,
-        holder: Holder,
-        role: Role,
-    ) -> Result<()> {
-        let identity = Identity { role, name: request.name_of(holder) };
-        let unusable = || format!("the request has no usable key for {}", identity.name);
-        let asked = request.signing_requests.get(&holder).with_context(unusable)?;
-        let issued = issuer.authority.issue_on_request(&identity, asked, VALIDITY_DAYS);
-        let issued = issued.with_context(unusable)?;
-        keep_copy(&issuer.directory, &identity, &issued)?;
-        self.certificates.entry(request.name.clone()).or_default().insert(holder, issued);
-        Ok(())
-    }
-
-    /// Prints the replicas of these machines, for comparison with the output of `deploy init`.
-    pub fn print_replicas(&self, requests: &[Request], format: Format) -> Result<()> {
-        let mut rows = Rows::new(&["node", "address", "chain", "validator", "key"]);
-        let mut documents = Vec::new();
-        for request in requests {
-            let nodes = Holder::NODES.map(|it| self.topology.node(&request.name_of(it)));
-            for NodeEntry { name, address, replicas, .. } in nodes.into_iter().flatten() {
-                for ReplicaPlace { chain, validator } in replicas {
-                    let key = request.validator_keys.get(chain).context("a replica has no key")?;
-                    let rest = [chain.to_string(), validator.to_string(), key.to_string()];
-                    rows.push([vec![name.clone(), address.to_string()], rest.into()].concat());
-                    documents.push(serde_json::json!({
-                        "node": name, "address": address, "chain": chain,
-                        "validator": validator, "key": key,
-                    }));
-                }
-            }
-        }
-        print(format, &rows, &documents)
+    /// The name and the addresses of one of the machine's processes.
+    pub fn process(&self, kind: ProcessKind) -> (String, (Address, Address)) {
+        let name = match kind {
+            ProcessKind::Gateway => format!("{}-{kind}", self.name),
+            _ => self.name_of(Holder::of(kind)),
+        };
+        (name, self.addresses(Holder::of(kind)))
     }
 }
 
 /// The CA with its directory.
 pub struct Issuer {
     pub authority: CertificateAuthority,
-    directory: PathBuf,
+    pub directory: PathBuf,
 }
 
 impl Issuer {

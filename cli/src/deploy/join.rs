@@ -1,6 +1,6 @@
 //! `deploy join`: installs a bundle. Nothing is written before the bundle is checked.
 //!
-//! A later bundle replaces only topology, birth file and [renewed](super::renew) certificates. A
+//! A later bundle adds roles, and replaces only topology, birth file and [renewed](super::renew) certificates. A
 //! node's data are created just before its configuration, so never for a node that has run: a lost disk
 //! is not mistaken for a new one.
 
@@ -12,15 +12,16 @@ use clap::Args;
 use tributary_client::{ClockOffset, Genesis, load_genesis, wall_clock};
 use tributary_host::survey::create_data;
 use tributary_reports::display_names;
-use tributary_service::Topology;
 use tributary_service::data_dir::{self, DataDirError, Origin};
+use tributary_service::topology::stored::StoredTopology;
+use tributary_service::{Address, Topology};
 use tributary_transport::Credentials;
 use tributary_transport::trust::Anchor;
 
+use super::bundle::Bundle;
 use super::check::load_node;
-use super::files::{
-    BIRTH, Bundle, CA, Holder, INSTITUTION_SEED, MACHINE, Request, read_json, seed_file, write_json,
-};
+use super::config::{GatewayArguments, Writer};
+use super::files::{BIRTH, CA, Holder, Issuer, MACHINE, Request, read_json, write_json};
 use super::renew;
 use crate::cluster::files::{PUBLIC_MODE, read, replace};
 use crate::cluster::layout::{Layout, processes};
@@ -39,6 +40,8 @@ pub struct JoinArguments {
     /// Then enable and start this machine's processes, by systemctl. The units read /etc/tributary.
     #[arg(long)]
     start: bool,
+    #[command(flatten)]
+    gateway: GatewayArguments,
 }
 
 /// A machine that joins for the first time, or was interrupted at it.
@@ -47,6 +50,8 @@ struct Newcomer<'a> {
     data: PathBuf,
     request: Request,
     bundle: &'a Bundle,
+    /// With that of the ledger.
+    topology: Topology<Address>,
     /// Those that have no configuration yet.
     holders: Vec<Holder>,
 }
@@ -54,9 +59,14 @@ struct Newcomer<'a> {
 pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
     let mut bundle: Bundle = read_json(&arguments.bundle, "bundle of `deploy create` or `admit`")?;
     let known = check_bundle(layout, &bundle)?;
-    // No bundle takes this protection away.
-    bundle.topology.uses_bft |=
-        layout.topology().exists() && Topology::read(&layout.topology())?.uses_bft;
+    arguments.gateway.check()?;
+    let machine = layout.root().join(MACHINE);
+    let request = machine.exists().then(|| Request::load(&machine)).transpose()?;
+    if let Some(request) =
+        request.as_ref().filter(|it| Some(&it.name) == bundle.new_member.as_ref())
+    {
+        certify_own(layout, request, &mut bundle)?;
+    }
     let renewed = renew::find(layout.root(), &bundle).await?;
     let newcomer = Newcomer::find(layout, &bundle, &arguments.data)?;
     if let Some(newcomer) = &newcomer {
@@ -72,7 +82,7 @@ pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
     if let Some(birth) = &bundle.birth {
         write_json(&layout.root().join(BIRTH), birth)?;
     }
-    replace(&layout.topology(), &toml::to_string_pretty(&bundle.topology)?, PUBLIC_MODE)?;
+    write_topology(layout, &bundle)?;
     let cluster = bundle.genesis.hash();
     match newcomer {
         Some(newcomer) => {
@@ -82,8 +92,70 @@ pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
         None => tell(&format!("This machine has the bundle's topology of cluster {cluster}.")),
     }
     renew::install(layout.root(), &renewed)?;
+    let gateway =
+        request.filter(|request| bundle.gateway_of(request).is_some() && layout.client().exists());
+    if let Some(request) = &gateway {
+        arguments.gateway.install(layout.root(), request, &arguments.data)?;
+    }
     prepare_gateway(layout)?;
-    start(layout, arguments.start)
+    start(layout, gateway.is_some(), arguments.start)
+}
+
+/// A new member of a charter is the only holder of its CA.
+fn certify_own(layout: &Layout, request: &Request, bundle: &mut Bundle) -> Result<()> {
+    let issuer = Issuer::load(layout.ca())?;
+    ensure!(
+        bundle.ca == issuer.authority.certificate_pem(),
+        "the bundle was made for another CA of {}",
+        request.name
+    );
+    let mut request = request.clone();
+    request.signing_requests.retain(|holder, _| !layout.root().join(holder.config()).exists());
+    bundle.certify_all(&issuer, &request)?;
+    bundle.certificates.entry(request.name).or_default();
+    Ok(())
+}
+
+/// Once the ledger has the topology, the file keeps what it has, because that may override addresses.
+pub fn write_topology(layout: &Layout, bundle: &Bundle) -> Result<()> {
+    let (path, mut new) = (layout.topology(), bundle.topology.clone());
+    let own = if path.exists() { Topology::read_file(&path)? } else { Topology::default() };
+    // No bundle takes this protection away.
+    new.uses_bft |= own.uses_bft;
+    let stored = StoredTopology::of(&path);
+    bundle
+        .topology_proof
+        .iter()
+        .try_for_each(|proof| stored.store_beside(proof, &bundle.genesis))?;
+    if stored.newest().is_some() {
+        let is_new = |name: &str| own.names().all(|(_, known)| known != name);
+        new.nodes = own
+            .nodes
+            .iter()
+            .cloned()
+            .chain(new.nodes.into_iter().filter(|it| is_new(&it.name)))
+            .collect();
+        new.routers = own
+            .routers
+            .iter()
+            .cloned()
+            .chain(new.routers.into_iter().filter(|it| is_new(&it.name)))
+            .collect();
+        new.relays = own
+            .relays
+            .iter()
+            .cloned()
+            .chain(new.relays.into_iter().filter(|it| is_new(&it.name)))
+            .collect();
+        new.observers = own
+            .observers
+            .iter()
+            .cloned()
+            .chain(new.observers.into_iter().filter(|it| is_new(&it.name)))
+            .collect();
+        new.validate()?;
+    }
+    replace(&path, &toml::to_string_pretty(&new)?, PUBLIC_MODE)
 }
 
 /// Returns the genesis with the added chains.
@@ -94,9 +166,19 @@ fn check_bundle(layout: &Layout, bundle: &Bundle) -> Result<Genesis> {
         let (own, other) = (load_genesis(&layout.genesis())?.hash(), bundle.genesis.hash());
         ensure!(own == other, "this machine is in cluster {own}, but the bundle is of {other}");
     }
-    if layout.topology().exists() {
+    let stored = StoredTopology::of(&layout.topology()).newest();
+    if let Some(proof) = &stored {
+        proof
+            .verify(&bundle.genesis)
+            .context("this machine has the topology.proof of another cluster: remove it")?;
+    }
+    if let Some(proof) = &bundle.topology_proof {
+        proof
+            .verify(&bundle.genesis)
+            .context("the bundle's topology is not that of its genesis")?;
+    } else if layout.topology().exists() && stored.is_none() {
         let new = processes(&bundle.topology);
-        let old = processes(&Topology::read(&layout.topology())?);
+        let old = processes(&Topology::read_file(&layout.topology())?);
         if let Some(lost) = old.iter().find(|old| !new.contains(old)) {
             bail!(
                 "the bundle lacks {} as {} has it: take the newest bundle, or correct the file",
@@ -124,7 +206,8 @@ impl<'a> Newcomer<'a> {
         };
         let holders = issued.keys().copied().filter(|it| !root.join(it.config()).exists());
         let (holders, data) = (holders.collect::<Vec<_>>(), std::path::absolute(data)?);
-        Ok((!holders.is_empty()).then_some(Self { root, data, request, bundle, holders }))
+        let topology = bundle.whole_topology();
+        Ok((!holders.is_empty()).then_some(Self { root, data, request, bundle, topology, holders }))
     }
 
     fn check(&self, known: &Genesis) -> Result<()> {
@@ -150,8 +233,9 @@ impl<'a> Newcomer<'a> {
 
     fn check_node(&self, holder: Holder, known: &Genesis) -> Result<()> {
         let name = self.request.name_of(holder);
-        let node = self.bundle.topology.node(&name);
-        for place in &node.with_context(|| format!("the topology lacks {name}"))?.replicas {
+        ensure!(self.topology.node(&name).is_some(), "the topology lacks {name}");
+        // A node that only the ledger lists derives its keys.
+        for place in self.bundle.topology.node(&name).iter().flat_map(|node| &node.replicas) {
             let chain = place.chain;
             let first = known.validator_set(chain);
             let first = first.with_context(|| format!("the bundle lacks chain {chain}"))?;
@@ -177,7 +261,8 @@ impl<'a> Newcomer<'a> {
         replace(&self.root.join(CA), &self.bundle.ca, PUBLIC_MODE)?;
         for holder in &self.holders {
             replace(&self.root.join(holder.certificate()), self.issued(*holder), PUBLIC_MODE)?;
-            let (text, secrets) = self.config(*holder)?;
+            let Self { request, bundle, topology, data, .. } = self;
+            let (text, secrets) = Writer { request, bundle, topology, data }.config(*holder)?;
             for secret in secrets {
                 self.hand_over(&self.root.join(secret))?;
             }
@@ -203,48 +288,6 @@ impl<'a> Newcomer<'a> {
         &self.bundle.certificates[&self.request.name][&holder]
     }
 
-    /// The text of a configuration, and the secret files that it names.
-    fn config(&self, holder: Holder) -> Result<(String, Vec<String>)> {
-        let (name, topology) = (self.request.name_of(holder), &self.bundle.topology);
-        let router = topology.router(&self.request.name_of(Holder::Router));
-        let router = || router.context("the topology lacks this machine's router");
-        let (mut secrets, mut replicas) = (vec![holder.key()], String::new());
-        let process = format!("name = \"{name}\"\ntopology = \"topology.toml\"\n");
-        let own = match holder {
-            Holder::ShardNode | Holder::HfAggregator => {
-                for place in topology.node(&name).iter().flat_map(|node| &node.replicas) {
-                    let (chain, validator) = (place.chain, place.validator);
-                    let key = seed_file(chain);
-                    replicas += &format!(
-                        "\n[[replica]]\nchain = {chain}\nvalidator = {validator}\nkey = \"{key}\"\n"
-                    );
-                    secrets.push(key);
-                }
-                let data = self.data.join(holder.stem());
-                let data = toml::Value::from(data.to_str().context("--data is not UTF-8")?);
-                let birth = self.bundle.birth.as_ref().map(|_| format!("birth = \"{BIRTH}\"\n"));
-                format!("{process}data_dir = {data}\n{}", birth.unwrap_or_default())
-            }
-            Holder::Router => {
-                secrets.push(INSTITUTION_SEED.to_owned());
-                let number = router()?.institution;
-                format!("{process}institution = {number}\nsigning_key = \"{INSTITUTION_SEED}\"\n")
-            }
-            Holder::Relay => {
-                let rank = topology.relays.iter().position(|relay| relay.name == name);
-                format!("{process}rank = {}\n", rank.context("the topology lacks the relay")?)
-            }
-            Holder::FrontEnd => {
-                secrets.clear();
-                let (number, address) = (router()?.institution, &router()?.address);
-                format!("institution = {number}\nrouters = [\"{address}\"]\n")
-            }
-        };
-        let (certificate, key) = (holder.certificate(), holder.key());
-        let tls = format!("ca = \"{CA}\"\ncertificate = \"{certificate}\"\nkey = \"{key}\"");
-        Ok((format!("{own}genesis = \"genesis.json\"\n\n[tls]\n{tls}\n{replicas}"), secrets))
-    }
-
     /// Gives a file or a whole directory to the user of the processes.
     fn hand_over(&self, path: &Path) -> Result<()> {
         Owner::of(&self.data).map_or(Ok(()), |owner| owner.give(path))
@@ -263,8 +306,11 @@ fn prepare_gateway(layout: &Layout) -> Result<()> {
     owner.give_if_roots(&root.join(Holder::FrontEnd.key()))
 }
 
-fn start(layout: &Layout, is_wanted: bool) -> Result<()> {
-    let units = directory::units(layout.root());
+fn start(layout: &Layout, has_gateway: bool, is_wanted: bool) -> Result<()> {
+    let mut units = directory::units(layout.root());
+    let has_observer = layout.root().join(Holder::Observer.certificate()).exists();
+    units.extend(has_observer.then(|| "tributary@observer".to_owned()));
+    units.extend(has_gateway.then(|| "tributary@gateway".to_owned()));
     let line = format!("systemctl enable --now {}", units.join(" "));
     if !is_wanted {
         tell(&format!("To start what does not run yet: {line}"));

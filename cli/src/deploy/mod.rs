@@ -7,13 +7,16 @@
 //! ```
 
 mod admit;
+mod bundle;
 mod check;
+mod config;
 mod create;
 pub mod files;
 mod init;
 mod join;
 mod new_ca;
 mod renew;
+mod roles;
 
 use std::path::PathBuf;
 
@@ -30,7 +33,7 @@ pub enum DeployCommand {
     Init(init::InitArguments),
     /// On the CA's machine: make CA, genesis, topology and certificates, and write them as a bundle.
     Create(create::CreateArguments),
-    /// On the CA's machine: write a bundle that adds machines to a running cluster.
+    /// On the CA's machine: add machines or roles to a running cluster, and write their bundle.
     Admit(admit::AdmitArguments),
     /// On each machine: make new keys for its certificates, and a request that has no secrets.
     Renew(renew::RenewArguments),

@@ -9,7 +9,8 @@ use tributary_client::TrustList;
 use tributary_transport::trust::{Anchor, ca_key, cas_for, read_cas};
 use tributary_transport::{Credentials, Endpoint, NodeLinks, PeerLink};
 
-use super::files::{Bundle, CA};
+use super::bundle::Bundle;
+use super::files::CA;
 use crate::charter::in_use::{is_among, topology};
 use crate::status::RETRY_PAUSE;
 

@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use serde_json::json;
-use tributary_client::load_genesis;
-use tributary_service::{Address, Topology};
-use tributary_transport::{Credentials, CredentialsError, Identity, Role};
+use tributary_transport::{Credentials, CredentialsError, Identity};
 
+use super::bundle::Bundle;
 use super::create::Files;
-use super::files::{Bundle, CA, Holder, Issuer, MACHINE, Request, write_json};
+use super::files::{CA, Holder, Issuer, MACHINE, Request, write_json};
 use super::init::signing_request_of;
 use super::new_ca;
 use crate::cluster::files::{PUBLIC_MODE, read, replace};
@@ -58,9 +57,7 @@ pub fn request(layout: &Layout, arguments: &RenewArguments) -> Result<()> {
 /// Needs no running cluster, so it also works after certificates have ended.
 pub fn certify(layout: &Layout, arguments: &CertifyArguments, format: Format) -> Result<()> {
     let issuer = Issuer::load(arguments.files.ca.clone().unwrap_or_else(|| layout.ca()))?;
-    let (genesis, topology) =
-        (load_genesis(&layout.genesis())?, Topology::read(&layout.topology())?);
-    let mut bundle = Bundle::new(genesis, topology, issuer.authority.certificate_pem().to_owned());
+    let mut bundle = Bundle::of_machine(layout, issuer.authority.certificate_pem().to_owned())?;
     let (mut rows, mut documents) = (Rows::new(&["request", "identity"]), Vec::new());
     for path in &arguments.requests {
         let (request, file) = (Request::load(path)?, path.display().to_string());
@@ -68,7 +65,7 @@ pub fn certify(layout: &Layout, arguments: &CertifyArguments, format: Format) ->
         ensure!(!bundle.certificates.contains_key(machine), "two requests are of {machine}");
         for &holder in request.signing_requests.keys() {
             let name = request.name_of(holder);
-            let Some(role) = role_of(&bundle.topology, &request, holder) else {
+            let Some(role) = bundle.role_of(&request, holder) else {
                 tell(&format!("warning: {name} is not in the topology, and gets no certificate."));
                 continue;
             };
@@ -115,8 +112,8 @@ pub async fn find<'a>(root: &Path, bundle: &'a Bundle) -> Result<Renewed<'a>> {
             format!("{name} cannot use the bundle (check the clock, {CA}, and the request in it)")
         })?;
         let identity = credentials.identity();
-        let is_own = identity.name == name
-            && Some(identity.role) == role_of(&bundle.topology, &request, holder);
+        let is_own =
+            identity.name == name && Some(identity.role) == bundle.role_of(&request, holder);
         ensure!(is_own, "the bundle's certificate for {name} is that of {identity}");
         found.certificates.push((holder, issued.as_str()));
     }
@@ -146,16 +143,4 @@ pub fn install(root: &Path, found: &Renewed<'_>) -> Result<()> {
 
 fn next_key(root: &Path, holder: Holder) -> PathBuf {
     root.join(format!("{}.next.key.pem", holder.stem()))
-}
-
-/// The role follows from the topology, never from what a request says.
-fn role_of(topology: &Topology<Address>, request: &Request, holder: Holder) -> Option<Role> {
-    let name = request.name_of(holder);
-    let institution = topology.router(&request.name_of(Holder::Router)).map(|it| it.institution);
-    match holder {
-        Holder::ShardNode | Holder::HfAggregator => topology.node(&name).map(|_| Role::Node),
-        Holder::Router => institution.map(Role::Router),
-        Holder::FrontEnd => institution.map(Role::Institution),
-        Holder::Relay => topology.relays.iter().any(|it| it.name == name).then_some(Role::Relay),
-    }
 }

@@ -16,7 +16,7 @@ const NAME: &str = "this machine's front-end";
 /// has a finding of its own. None of these is a finding here.
 pub async fn connect(layout: &Layout, findings: &mut Vec<Finding>) -> Option<Client> {
     let cannot_pay = |why: &str| Finding::error("front-end", format!("{NAME} cannot pay: {why}."));
-    let config = match ClientConfig::load(&layout.client()) {
+    let config = match tributary_reports::routers::load_config(&layout.client()) {
         Ok(config) => ClientConfig { deadline: CONNECT_WAIT, ..config },
         // The SDK gives the reason as text only.
         Err(ConfigError::Credentials(why)) if why.contains(" expired on ") => {

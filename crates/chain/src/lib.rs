@@ -37,6 +37,7 @@ pub mod shape;
 pub mod signers;
 pub mod succession;
 pub mod terms;
+pub mod topology;
 pub mod trust;
 
 pub use batch::{Batch, SealedBatch};

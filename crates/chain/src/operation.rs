@@ -23,6 +23,7 @@ use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
 use crate::signers::{SignersChange, SignersOrder};
 use crate::succession::{ChangeValidators, ValidatorOrder};
+use crate::topology::TopologyChange;
 
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
 pub const INSTITUTION_KEYS_MAX: usize = 64;
@@ -110,6 +111,8 @@ pub enum Action {
     ChangeProfile(Box<ProfileChange>),
     /// The account's chain: executes a regulator's order.
     Enforce(Box<SignedOrder>),
+    /// HF chain: adds, changes or removes processes of the cluster.
+    ChangeTopology(Box<TopologyChange>),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -132,6 +135,7 @@ canonical_enum!(Action, "action", {
     18 => ChangeCompliance(Box<ComplianceChange>),
     19 => ChangeProfile(Box<ProfileChange>),
     20 => Enforce(Box<SignedOrder>),
+    21 => ChangeTopology(Box<TopologyChange>),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -215,6 +219,7 @@ impl Action {
                 ValidatorOrder::Engine(_) => (8, Chain(*chain), Other),
             },
             Self::ChangeCharter(_) | Self::ChangeClearing(_) => (8, Cluster, AllowsPayments),
+            Self::ChangeTopology(_) => (8, Cluster, Other),
             Self::Clear(_) => (8, Target::Scheme, Other),
             Self::ChangeCompliance(change) => match change.owner() {
                 Some(owner) => (8, Target::OwnPolicy(owner), AllowsPayments),

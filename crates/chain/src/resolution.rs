@@ -17,6 +17,7 @@ use crate::operation::{Action, InstitutionKey, RegistryChange};
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
 use crate::succession::ChangeValidators;
+use crate::topology::TopologyChange;
 
 /// Hex digits of an id. Fewer would let a proposer find two resolutions with the same id.
 const ID_DIGITS: usize = 32;
@@ -32,6 +33,7 @@ pub enum AdminAction {
     ChangeCharter(Box<CharterChange>),
     ChangeClearing(Box<ClearingChange>),
     ChangeCompliance(Box<ComplianceChange>),
+    ChangeTopology(Box<TopologyChange>),
 }
 canonical_enum!(AdminAction, "administrative action", {
     6 => Register(RegistryChange),
@@ -41,6 +43,7 @@ canonical_enum!(AdminAction, "administrative action", {
     11 => ChangeCharter(Box<CharterChange>),
     16 => ChangeClearing(Box<ClearingChange>),
     18 => ChangeCompliance(Box<ComplianceChange>),
+    21 => ChangeTopology(Box<TopologyChange>),
 });
 
 /// What members decide on.
@@ -97,6 +100,7 @@ impl AdminAction {
             Action::ChangeValidators(order) => Self::ChangeValidators(*order),
             Action::ChangeCharter(change) => Self::ChangeCharter(change.clone()),
             Action::ChangeClearing(change) => Self::ChangeClearing(change.clone()),
+            Action::ChangeTopology(change) => Self::ChangeTopology(change.clone()),
             Action::ChangeCompliance(change) if change.owner().is_none() => {
                 Self::ChangeCompliance(change.clone())
             }
@@ -127,6 +131,7 @@ impl AdminAction {
             | Self::ChangeShape(_)
             | Self::ChangeCharter(_)
             | Self::ChangeCompliance(_)
+            | Self::ChangeTopology(_)
             | Self::ChangeClearing(_) => hf_chain,
         }
     }
@@ -181,6 +186,7 @@ impl From<AdminAction> for Action {
             AdminAction::ChangeClearing(change) => Self::ChangeClearing(change),
             AdminAction::ChangeCompliance(change) => Self::ChangeCompliance(change),
             AdminAction::ChangeCharter(change) => Self::ChangeCharter(change),
+            AdminAction::ChangeTopology(change) => Self::ChangeTopology(change),
         }
     }
 }
@@ -200,6 +206,12 @@ impl From<ClearingChange> for AdminAction {
 impl From<ComplianceChange> for AdminAction {
     fn from(change: ComplianceChange) -> Self {
         Self::ChangeCompliance(Box::new(change))
+    }
+}
+
+impl From<TopologyChange> for AdminAction {
+    fn from(change: TopologyChange) -> Self {
+        Self::ChangeTopology(Box::new(change))
     }
 }
 

@@ -260,6 +260,10 @@ pub use tributary_chain::succession::{
     ChangeValidators, NewValidator, Succession, ValidatorChange, ValidatorOrder,
 };
 pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
+pub use tributary_chain::topology::{
+    LedgerTopology, ListedAddress, ListedProcess, ListedReplica, ProcessKind, TopologyChange,
+    TopologyChangeError,
+};
 pub use tributary_chain::trust::{
     Assignment, Auditor, CaCertificate, MemberCas, PeerName, TrustChange, TrustError, TrustList,
 };
@@ -281,7 +285,7 @@ pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
     BlockProof, ClearingProof, DocumentProof, EpochsProof, EvidenceProof, ExchangeProof,
     OutcomeProof, PaymentDocumentProof, ProofError, ProvedLeg, RecordProof, RoutesError,
-    RoutesProof, ShapeProof, StateProof,
+    RoutesProof, ShapeProof, StateProof, TopologyProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{

@@ -55,6 +55,7 @@ impl Reader {
             | RouterRequest::PayWithTerms { .. }
             | RouterRequest::Operate(_)
             | RouterRequest::Message(_)
+            | RouterRequest::ValidatorKey { .. }
             | RouterRequest::Forward(_) => matches!(self, Self::Institution(_)),
         }
     }
@@ -210,6 +211,7 @@ impl Reader {
             | AnswerValue::Validators(_)
             | AnswerValue::Epochs(_)
             | AnswerValue::ShapeProof(_)
+            | AnswerValue::TopologyProof(_)
             | AnswerValue::Blocks(_)
             | AnswerValue::BlockProof(_)
             | AnswerValue::ReceiptPath(_)

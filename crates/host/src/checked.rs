@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use tributary_service::data_dir::{self, DataDirError};
-use tributary_service::keys::DeviceKey;
 use tributary_service::topology::{NodeEntry, NodeRole};
 use tributary_transport::{Credentials, Role};
 
 use crate::cluster::{Cluster, HostedReplica};
 use crate::config::NodeConfig;
 use crate::error::StartError;
+use crate::node_keys::NodeKeys;
 
 /// What a node starts from.
 #[derive(Debug, Clone)]
@@ -19,6 +19,7 @@ pub struct Checked {
     pub cluster: Arc<Cluster>,
     pub node: NodeEntry,
     pub hosted: Vec<HostedReplica>,
+    pub keys: NodeKeys,
     pub credentials: Credentials,
 }
 
@@ -29,7 +30,7 @@ impl Checked {
     /// [`StartError`], one sentence that names the file or the rule.
     pub fn load(config: NodeConfig, role: NodeRole) -> Result<Self, StartError> {
         let cluster = Cluster::load(&config)?;
-        let (node, hosted) = cluster.node(&config, role)?;
+        let (node, hosted, keys) = cluster.node_with_keys(&config, role)?;
         let tls = &config.tls;
         let credentials = Credentials::load(&tls.ca, &tls.certificate, &tls.key)?;
         let identity = credentials.identity();
@@ -41,7 +42,7 @@ impl Checked {
             packs.open()?;
         }
         credentials.trust().follow(&cluster.genesis);
-        Ok(Self { config, cluster: Arc::new(cluster), node, hosted, credentials })
+        Ok(Self { config, cluster: Arc::new(cluster), node, hosted, keys, credentials })
     }
 
     /// The other nodes that host one of this node's chains.
@@ -52,17 +53,13 @@ impl Checked {
         others.filter(|it| it.replicas.iter().any(|place| is_own(place.chain))).collect()
     }
 
-    /// The validator keys that are in devices.
-    pub(crate) fn devices(&self) -> Vec<Arc<DeviceKey>> {
-        self.hosted.iter().filter_map(|hosted| hosted.device.clone()).collect()
-    }
-
     /// Whether a replica still recovers from a lost disk.
     ///
     /// # Errors
     /// [`DataDirError::Io`].
     pub fn is_replacement(&self) -> Result<bool, DataDirError> {
-        self.node.replicas.iter().try_fold(false, |found, place| {
+        let has_unknown = data_dir::has_unknown_chains(&self.config.data_dir)?;
+        self.node.replicas.iter().try_fold(has_unknown, |found, place| {
             Ok(found || data_dir::recovering_lost_disk(&self.config.data_dir, place.chain)?)
         })
     }

@@ -1,16 +1,21 @@
 //! The files that every process of a cluster starts from, read and checked against each
 //! other: genesis, topology, the node's own configuration.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use thiserror::Error;
+use tributary_chain::topology::{LedgerTopology, ListedReplica};
+use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{ChainKind, Genesis, ShapeProof};
-use tributary_service::keys::{DeviceKey, KeyError, Signer};
+use tributary_service::keys::{DeviceKey, KeyError};
+use tributary_service::topology::stored::StoredTopology;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology, TopologyError};
 use tributary_types::{ChainId, Hash, SigningKey};
 
 use crate::config::NodeConfig;
+use crate::node_keys::NodeKeys;
 
 /// Why these files do not describe a node. Each message is one sentence.
 #[derive(Debug, Error)]
@@ -45,6 +50,22 @@ pub enum ClusterError {
     UnhostedChain(ChainId),
     #[error("node {name} is a {role} and cannot host chain {chain}")]
     WrongKind { name: String, role: NodeRole, chain: ChainId },
+    #[error(
+        "the stored topology.proof is not of this genesis ({0}): remove it, or restore the genesis"
+    )]
+    OtherTopology(String),
+    #[error("{0} was removed from the cluster: set this machine up under a new name")]
+    Removed(String),
+    #[error(
+        "no seed file of this node gives the key of validator {} of chain {}: restore the file, or \
+         replace the validator", .0.validator, .0.chain
+    )]
+    NoKey(ReplicaPlace),
+    #[error(
+        "validator {} of chain {} has run, but this node has no data of it: mount the right disk, or \
+         replace the validator", .0.validator, .0.chain
+    )]
+    NoData(ReplicaPlace),
 }
 
 /// What all processes of a cluster share.
@@ -54,6 +75,8 @@ pub struct Cluster {
     /// Hash of the genesis. Every signature covers it.
     pub hash: Hash,
     pub topology: Topology,
+    /// Of the ledger's topology, which `topology` includes. It is verified.
+    pub proof: Option<Arc<TopologyProof>>,
 }
 
 /// A replica that this node hosts.
@@ -63,6 +86,8 @@ pub struct HostedReplica {
     /// Signs its headers, unless it has a device.
     pub key: SigningKey,
     pub device: Option<Arc<DeviceKey>>,
+    /// The ledger has given it to this node, and says that it has run. So it must not start empty.
+    pub needs_data: bool,
 }
 
 impl Cluster {
@@ -72,9 +97,30 @@ impl Cluster {
         if let Some(path) = &config.birth {
             genesis = with_added_chains(&genesis, path)?;
         }
-        let topology = Topology::load_as(&config.topology, &config.name)?;
+        let mut written = Topology::read_file(&config.topology)?;
+        let proof = StoredTopology::of(&config.topology).newest().map(Arc::new);
+        if let Some(proof) = &proof {
+            genesis = with_chains_of(proof, genesis)?;
+            written = written.with_ledger(&proof.topology);
+        }
+        let topology = written.look_up_as(&config.name);
         check_places(&genesis, &topology)?;
-        Ok(Self { hash: genesis.hash(), genesis, topology })
+        Ok(Self { hash: genesis.hash(), genesis, topology, proof })
+    }
+
+    /// The same cluster under a later topology.
+    pub(crate) fn with_proof(
+        &self,
+        proof: &Arc<TopologyProof>,
+        topology: &Topology,
+    ) -> Result<Self, ClusterError> {
+        let genesis = with_chains_of(proof, self.genesis.clone())?;
+        Ok(Self {
+            genesis,
+            hash: self.hash,
+            topology: topology.clone(),
+            proof: Some(Arc::clone(proof)),
+        })
     }
 
     /// The configured node, checked against its place in the topology.
@@ -83,28 +129,118 @@ impl Cluster {
         config: &NodeConfig,
         role: NodeRole,
     ) -> Result<(NodeEntry, Vec<HostedReplica>), ClusterError> {
-        let name = config.name.clone();
-        let unknown = || ClusterError::UnknownNode(name.clone());
-        let node = self.topology.node(&config.name).ok_or_else(unknown)?;
+        self.node_with_keys(config, role).map(|(node, hosted, _)| (node, hosted))
+    }
+
+    pub(crate) fn node_with_keys(
+        &self,
+        config: &NodeConfig,
+        role: NodeRole,
+    ) -> Result<(NodeEntry, Vec<HostedReplica>, NodeKeys), ClusterError> {
+        let (name, ledger) = (config.name.clone(), self.proof.as_ref().map(|it| &it.topology));
+        let node = self.topology.node(&name).ok_or_else(|| {
+            match ledger.is_some_and(|it| it.has_removed(&name)) {
+                true => ClusterError::Removed(name.clone()),
+                false => ClusterError::UnknownNode(name.clone()),
+            }
+        })?;
         if node.role != role {
             return Err(ClusterError::WrongRole { name, expected: role, found: node.role });
         }
-        let place = |chain, validator| ReplicaPlace { chain, validator };
-        let configured: Vec<_> =
-            config.replicas.iter().map(|r| place(r.chain, r.validator)).collect();
-        if !same_places(&configured, &node.replicas) {
-            let (configured, placed) = (show(&configured), show(&node.replicas));
-            return Err(ClusterError::OtherReplicas { name, configured, placed });
+        let has_left = |place| self.has_left(&name, place);
+        let configured = config.replicas.iter().map(|it| it.place()).filter(|it| !has_left(*it));
+        let mut places: Vec<_> = configured.collect();
+        let shown = show(&places);
+        for listed in self.listed_places(&name) {
+            places.extend((!places.contains(&listed)).then_some(listed));
         }
-        for ReplicaPlace { chain, .. } in configured {
-            self.genesis.validator_set(chain).ok_or(ClusterError::NoBirth(chain))?;
+        if !same_places(&places, &node.replicas) {
+            let placed = show(&node.replicas);
+            return Err(ClusterError::OtherReplicas {
+                name: name.clone(),
+                configured: shown,
+                placed,
+            });
         }
-        let hosted = config.replicas.iter().map(|replica| {
-            let (key, device) = Signer::open(&replica.key)?.into_fields();
-            Ok(HostedReplica { place: place(replica.chain, replica.validator), key, device })
-        });
-        Ok((node.clone(), hosted.collect::<Result<_, KeyError>>()?))
+        for ReplicaPlace { chain, .. } in &places {
+            self.genesis.validator_set(*chain).ok_or(ClusterError::NoBirth(*chain))?;
+        }
+        let keys = NodeKeys::open(config, self.hash, has_left)?;
+        // One that lacks its key must not keep the others from running. The running node reports it.
+        let hosted = places.into_iter().filter_map(|place| self.replica(place, &keys).ok());
+        Ok((node.clone(), hosted.collect(), keys))
     }
+
+    /// The replicas that the ledger gives a node, unless the topology file gives them to another one.
+    pub(crate) fn listed_places(&self, name: &str) -> Vec<ReplicaPlace> {
+        let listed = self.proof.as_ref().and_then(|it| it.topology.process(name));
+        let is_listed = |place: &&ReplicaPlace| {
+            let mut all = listed.iter().flat_map(|node| &node.replicas);
+            all.any(|it| it.place() == (place.chain, place.validator))
+        };
+        let placed = self.topology.node(name).into_iter().flat_map(|node| &node.replicas);
+        placed.filter(is_listed).copied().collect()
+    }
+
+    /// Whether the ledger has removed this replica of a node, or has given the node a later one of its chain.
+    pub(crate) fn has_left(
+        &self,
+        node: &str,
+        ReplicaPlace { chain, validator }: ReplicaPlace,
+    ) -> bool {
+        self.proof
+            .as_ref()
+            .is_some_and(|it| it.topology.removed_replicas.contains(&(chain, validator)))
+            || self
+                .listed_places(node)
+                .iter()
+                .any(|it| it.chain == chain && it.validator > validator)
+    }
+
+    pub(crate) fn listed(&self, place: ReplicaPlace) -> Option<&ListedReplica> {
+        let mut all =
+            self.proof.iter().flat_map(|it| it.topology.replicas()).map(|(_, replica)| replica);
+        all.find(|replica| replica.place() == (place.chain, place.validator))
+    }
+
+    /// A replica with its key.
+    pub(crate) fn replica(
+        &self,
+        place: ReplicaPlace,
+        keys: &NodeKeys,
+    ) -> Result<HostedReplica, ClusterError> {
+        let (signer, needs_data) = match keys.configured(place) {
+            Some(signer) => (signer, false),
+            None => {
+                let found = self
+                    .listed(place)
+                    .and_then(|it| Some((keys.derived(place, it.key)?, !it.is_new)));
+                found.ok_or(ClusterError::NoKey(place))?
+            }
+        };
+        let (key, device) = signer.into_fields();
+        Ok(HostedReplica { place, key, device, needs_data })
+    }
+}
+
+/// The chains of a node by its configuration and this topology of the ledger. It needs no key and no
+/// certificate.
+#[must_use]
+pub fn chains_of(config: &NodeConfig, ledger: Option<&LedgerTopology>) -> BTreeSet<ChainId> {
+    let has_left = |it: &ReplicaPlace| {
+        ledger.is_some_and(|ledger| ledger.removed_replicas.contains(&(it.chain, it.validator)))
+    };
+    let configured = config.replicas.iter().map(|it| it.place()).filter(|it| !has_left(it));
+    let listed =
+        ledger.and_then(|it| it.process(&config.name)).into_iter().flat_map(|node| &node.replicas);
+    configured.map(|it| it.chain).chain(listed.map(|it| it.chain)).collect()
+}
+
+/// Chains are only ever added, so the longer list is the later one.
+fn with_chains_of(proof: &TopologyProof, genesis: Genesis) -> Result<Genesis, ClusterError> {
+    let proved =
+        proof.verify(&genesis).map_err(|it| ClusterError::OtherTopology(it.to_string()))?;
+    Ok(if proved.added.len() > genesis.added.len() { proved } else { genesis })
 }
 
 /// Reads and checks a genesis file.

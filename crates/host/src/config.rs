@@ -30,6 +30,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 use tributary_service::tls::TlsPaths;
+use tributary_service::topology::ReplicaPlace;
 use tributary_transport::limits::FRAME_BYTES_MAX;
 use tributary_types::ChainId;
 
@@ -67,8 +68,13 @@ pub struct NodeConfig {
     pub accept_unproved_snapshots: bool,
     /// The certificates for mutual TLS with the rest of the cluster.
     pub tls: TlsPaths,
-    /// The replicas that this node hosts: exactly those that the topology gives it.
-    #[serde(rename = "replica")]
+    /// The file with a secret from which the node derives the keys of the validators that the ledger's
+    /// topology gives it. If it is not set, the first `replica.key` that is no device serves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub validator_seed: Option<PathBuf>,
+    /// The replicas that this node hosts with keys of their own: exactly those that the topology file
+    /// gives it. The ledger's topology can add and remove replicas without a change here.
+    #[serde(rename = "replica", default)]
     pub replicas: Vec<ReplicaConfig>,
     /// Moves old blocks to a cheaper disk. Without this section they stay in `data_dir`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -93,6 +99,13 @@ pub struct ReplicaConfig {
     /// The file with the validator's signing key: 64 hexadecimal digits, with mode 0600. For a key in
     /// a device: its PKCS#11 URI, or a file with that URI.
     pub key: PathBuf,
+}
+
+impl ReplicaConfig {
+    #[must_use]
+    pub const fn place(&self) -> ReplicaPlace {
+        ReplicaPlace { chain: self.chain, validator: self.validator }
+    }
 }
 
 /// Lengths of queues, sizes of caches, numbers of threads. Nothing waits without a bound: a
@@ -206,6 +219,7 @@ impl Settings for NodeConfig {
         self.old_blocks.iter_mut().for_each(|it| resolve(base, &mut it.directory));
         self.packs.iter_mut().for_each(|it| it.resolve_paths(base));
         self.tls.resolve_paths(base);
+        self.validator_seed.iter_mut().for_each(|seed| resolve(base, seed));
         for replica in &mut self.replicas {
             resolve_key(base, &mut replica.key);
         }
@@ -215,8 +229,11 @@ impl Settings for NodeConfig {
         if self.name.is_empty() {
             return Err(invalid("name", "must not be empty"));
         }
-        if self.replicas.is_empty() {
-            return Err(invalid("replica", "a node hosts at least one replica"));
+        if self.replicas.is_empty() && self.validator_seed.is_none() {
+            return Err(invalid(
+                "replica",
+                "a node hosts at least one replica, or has a `validator_seed`",
+            ));
         }
         let mut chains = BTreeSet::new();
         for replica in &self.replicas {

@@ -18,9 +18,10 @@ use tributary_types::{ChainId, Hash};
 use tributary_wire::node::{NodeReply, NodeRequest};
 
 use crate::backup::Nodes;
-use crate::chain::{ChainHandle, Published};
+use crate::chain::ChainHandle;
 use crate::cluster::Cluster;
 use crate::generation::RETRY_PAUSE;
+use crate::hosted::HostedChains;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const ASK_WAIT: Duration = Duration::from_secs(2);
@@ -37,7 +38,7 @@ pub struct EpochStarter {
 
 /// The epochs of this node's chains.
 #[derive(Clone)]
-pub struct NodeEpochs(Vec<Arc<Published>>);
+pub struct NodeEpochs(pub HostedChains);
 
 /// The node's chains have not started yet.
 pub struct Starting;
@@ -138,16 +139,13 @@ async fn fetch(
 }
 
 impl NodeEpochs {
-    pub fn of<'a>(chains: impl Iterator<Item = &'a ChainHandle>) -> Self {
-        Self(chains.map(|chain| Arc::clone(&chain.published)).collect())
-    }
-
     /// Those of the chain that is furthest. `None` if no chain can tell yet, as after a lost disk.
     pub fn get(&self) -> Result<Option<Epochs>, Starting> {
-        if self.0.iter().any(|chain| chain.get().is_none()) {
+        let chains = self.0.all();
+        if chains.iter().any(|chain| chain.published.get().is_none()) {
             return Err(Starting);
         }
-        let known = self.0.iter().filter_map(|chain| chain.epochs());
+        let known = chains.iter().filter_map(|chain| chain.published.epochs());
         Ok(known.max_by_key(|it| (it.begun.len(), !it.is_empty())).map(Arc::unwrap_or_clone))
     }
 
@@ -168,8 +166,8 @@ impl NodeEpochs {
                         "the data of {peer} are {found}, and those of this node are {own}: restore \
                          all nodes from the same backup"
                     );
-                    for chain in &self.0 {
-                        chain.note_epoch_obstacle(&reason);
+                    for chain in self.0.all() {
+                        chain.published.note_epoch_obstacle(&reason);
                     }
                     if logged.replace(found.clone()) != Some(found) {
                         tracing::error!("{reason}");

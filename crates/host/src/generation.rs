@@ -13,8 +13,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
@@ -50,17 +49,17 @@ pub struct Generations {
     to_sign: watch::Sender<Option<u64>>,
     to_tell: watch::Sender<Option<Generation>>,
     first_answer: Notify,
-    /// The peers of the start. A later one knows nothing of earlier runs.
-    peers: BTreeMap<String, Peer>,
+    /// Also those that came with a later replica: it may be one that the data of the start had lost.
+    peers: RwLock<BTreeMap<String, Peer>>,
     /// Locked while the file is written.
     of_peers: Mutex<BTreeMap<String, Generation>>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Peer {
-    has_answered: AtomicBool,
+    has_answered: bool,
     /// Each of its processes tells that first, so this holds also if it is restored while this one runs.
-    is_of_other_backup: AtomicBool,
+    is_of_other_backup: bool,
 }
 
 /// Signs and verifies the generations of one node.
@@ -81,7 +80,6 @@ impl Generations {
     pub fn load(checked: &Checked) -> Result<Arc<Self>, DataDirError> {
         let data_dir = checked.config.data_dir.clone();
         let durable = data_dir::generation(&data_dir)?;
-        let peers = checked.peers().into_iter().map(|node| (node.name.clone(), Peer::default()));
         Ok(Arc::new(Self {
             signer: Signer::of(checked),
             at_start: (!checked.is_replacement()?).then_some(durable),
@@ -89,7 +87,7 @@ impl Generations {
             to_sign: watch::Sender::new(None),
             to_tell: watch::Sender::new(None),
             first_answer: Notify::new(),
-            peers: peers.collect(),
+            peers: RwLock::default(),
             of_peers: Mutex::new(data_dir::peer_generations(&data_dir)?),
             data_dir,
         }))
@@ -133,20 +131,27 @@ impl Generations {
 
     /// Otherwise this peer's frames must be ignored for now.
     pub fn hears(&self, peer: &str) -> bool {
-        self.peers.get(peer).is_none_or(|it| {
-            it.has_answered.load(Ordering::Acquire)
-                && !it.is_of_other_backup.load(Ordering::Acquire)
-        })
+        let Peer { has_answered, is_of_other_backup } = self.peer(peer);
+        has_answered && !is_of_other_backup
     }
 
     pub fn note_backup(&self, peer: &str, differs: bool) {
-        if let Some(peer) = self.peers.get(peer) {
-            peer.is_of_other_backup.store(differs, Ordering::Release);
-        }
+        self.change_peer(peer, |it| it.is_of_other_backup = differs);
     }
 
-    fn awaits(&self, peer: &str) -> bool {
-        self.peers.get(peer).is_some_and(|it| !it.has_answered.load(Ordering::Acquire))
+    fn peer(&self, name: &str) -> Peer {
+        self.peers
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(name)
+            .copied()
+            .unwrap_or_default()
+    }
+
+    /// Only nodes of the topology can connect, so these entries are few.
+    fn change_peer(&self, name: &str, change: impl FnOnce(&mut Peer)) {
+        let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
+        change(peers.entry(name.to_owned()).or_default());
     }
 
     /// Stores what a peer tells. Returns what was stored before.
@@ -224,7 +229,7 @@ impl Generations {
     ) -> Result<(), String> {
         epochs.wait_for_agreement(&peer, &link).await;
         if let Answer::Known(known, _) = ask_until_answered(&link, || None).await
-            && self.awaits(&peer)
+            && !self.peer(&peer).has_answered
         {
             match (self.signer.verified(known), self.at_start) {
                 (Some(known), Some(own)) if known > own => return Err(self.refuse(&peer, own)),
@@ -234,9 +239,7 @@ impl Generations {
                 _ => {}
             }
         }
-        if let Some(known) = self.peers.get(&peer) {
-            known.has_answered.store(true, Ordering::Release);
-        }
+        self.change_peer(&peer, |it| it.has_answered = true);
         self.first_answer.notify_one();
         // An earlier number of a replacement could be below what this peer knows.
         let lowest = self.to_sign.borrow().unwrap_or_default();
@@ -261,7 +264,7 @@ impl Generations {
 
 impl Signer {
     pub fn of(checked: &Checked) -> Self {
-        let keys = checked.hosted.iter().map(|hosted| hosted.signer()).collect();
+        let keys = checked.keys.signers().cloned().collect();
         Self { cluster: checked.cluster.hash, keys }
     }
 
@@ -335,7 +338,7 @@ mod tests {
 
     #[test]
     fn a_peer_that_comes_back_from_another_backup_is_no_longer_heard() {
-        let peer = Peer { has_answered: AtomicBool::new(true), ..Peer::default() };
+        let peer = Peer { has_answered: true, ..Peer::default() };
         let generations = Generations {
             data_dir: PathBuf::new(),
             signer: Signer { cluster: Hash::ZERO, keys: Vec::new() },
@@ -344,12 +347,14 @@ mod tests {
             to_sign: watch::Sender::new(None),
             to_tell: watch::Sender::new(None),
             first_answer: Notify::new(),
-            peers: [("a".to_owned(), peer)].into(),
+            peers: RwLock::new([("a".to_owned(), peer)].into()),
             of_peers: Mutex::default(),
         };
         for differs in [false, true, false] {
             generations.note_backup("a", differs);
             assert_eq!(generations.hears("a"), !differs);
         }
+        generations.note_backup("later", false);
+        assert!(!generations.hears("later"), "a peer that has not answered yet");
     }
 }

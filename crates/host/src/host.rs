@@ -15,6 +15,7 @@ use tributary_transport::{Endpoint, Listener};
 use crate::checked::Checked;
 use crate::error::{HostError, StartError};
 use crate::readiness::NodeReadiness;
+use crate::replicas::join;
 use crate::stop::Stop;
 
 /// How long the runtime's tasks may take to end after all threads have ended.
@@ -28,8 +29,8 @@ pub struct Host {
     pub(crate) readiness: NodeReadiness,
     pub(crate) address: SocketAddr,
     pub(crate) http: SocketAddr,
-    /// One per chain; they end when `stop` says so.
-    pub(crate) chains: Vec<JoinHandle<()>>,
+    /// It owns the threads of the chains, and ends after them when `stop` says so.
+    pub(crate) replicas: Option<JoinHandle<()>>,
     /// Log, archive and checkpoints; they end after the chains.
     pub(crate) stores: Vec<JoinHandle<()>>,
     /// The thread that purges the log. It ends when the sender is dropped.
@@ -96,8 +97,8 @@ impl Host {
     /// out, closes the connections to its peers.
     pub fn shutdown(mut self) {
         self.stop.stop();
-        join(&mut self.chains);
-        join(&mut self.stores);
+        self.replicas.take().into_iter().for_each(join);
+        self.stores.drain(..).for_each(join);
         let network = (self.listener.take(), self.endpoint.take());
         if let (Some(runtime), (Some(listener), Some(endpoint))) = (&self.runtime, network) {
             runtime.block_on(async { tokio::join!(listener.shutdown(), endpoint.finish()) });
@@ -108,11 +109,11 @@ impl Host {
     /// Ends all that still runs.
     fn end(&mut self) {
         self.stop.kill();
-        join(&mut self.chains);
-        join(&mut self.stores);
+        self.replicas.take().into_iter().for_each(join);
+        self.stores.drain(..).for_each(join);
         if let Some((sender, thread)) = self.maintenance.take() {
             drop(sender);
-            join(&mut vec![thread]);
+            join(thread);
         }
         drop((self.listener.take(), self.endpoint.take()));
         if let Some(runtime) = self.runtime.take() {
@@ -124,13 +125,5 @@ impl Host {
 impl Drop for Host {
     fn drop(&mut self) {
         self.end();
-    }
-}
-
-fn join(threads: &mut Vec<JoinHandle<()>>) {
-    for thread in threads.drain(..) {
-        if thread.join().is_err() {
-            tracing::error!("a thread panicked outside of its supervision");
-        }
     }
 }

@@ -51,7 +51,11 @@ fn check_data(checked: &Checked, storage: &Storage) -> Result<bool, StartError> 
             return Ok(true);
         }
     }
-    Ok(false)
+    // The HF chain has signed the stored topology under this genesis.
+    if cluster.proof.is_some() {
+        data_dir::record_cluster(directory, &cluster.hash)?;
+    }
+    Ok(cluster.proof.is_some())
 }
 
 /// Asks the other validators of the node's first chain, until a quorum agrees or cannot agree.
@@ -60,7 +64,9 @@ fn ask_peers(
     links: &mut NodeLinks,
 ) -> impl Future<Output = Result<(), String>> + use<> {
     let (directory, own) = (checked.config.data_dir.clone(), checked.cluster.hash);
-    let nodes = checked.cluster.topology.nodes_of(checked.hosted[0].place.chain);
+    let chain =
+        checked.hosted.first().map_or(checked.cluster.genesis.hf_chain(), |it| it.place.chain);
+    let nodes = checked.cluster.topology.nodes_of(chain);
     let (count, quorum) = (nodes.len(), nodes.len() / 2 + 1);
     let others = nodes.into_iter().map(|(_, node)| node).filter(|it| it.name != checked.node.name);
     let peers: Vec<_> =

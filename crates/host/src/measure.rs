@@ -145,6 +145,13 @@ pub fn unmarked_blocks(chain: ChainId, blocks: u64) {
         .set(u64_as_f64(blocks));
 }
 
+/// The gauges of a replica that has left must not keep an alert firing.
+pub fn replica_stopped(chain: ChainId) {
+    for name in ["tributary_archive_missing_blocks", "tributary_raft_is_leader"] {
+        gauge!(name, "chain" => chain.to_string()).set(0.0);
+    }
+}
+
 /// Metrics of one fetch of a snapshot.
 pub struct SnapshotMetrics {
     fetched: Counter,

@@ -185,7 +185,9 @@ impl Running {
         let own = Arc::clone(&shared);
         let histories = supervisor.thread("histories", move || history::run(&own))?;
         let (own, file) = (Arc::clone(&shared), TopologyFile::new(setup.topology_file));
-        supervisor.task("topology", async move { Err::<(), _>(own.nodes.follow(file).await) });
+        supervisor.task("topology", async move {
+            Err::<(), _>(own.nodes.follow(file, &own.genesis).await)
+        });
         supervisor.task("restores", restores::watch(Arc::clone(&shared)));
         supervisor.task("revocations", async { Err::<(), _>(revoked.run().await) });
         supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());

@@ -188,6 +188,10 @@ impl Packs {
         lock(&self.chains).insert(chain, Arc::new(PackedChain { rules, missing, backed_up }));
     }
 
+    pub fn remove_chain(&self, chain: ChainId) {
+        lock(&self.chains).remove(&chain);
+    }
+
     /// Another auditor's backup may be a trial, and gone tomorrow.
     #[must_use]
     pub fn waits_for_backup_of(&self, auditor: &str) -> bool {

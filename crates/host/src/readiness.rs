@@ -10,7 +10,8 @@ use tributary_service::observe::Readiness;
 use tributary_service::status::ReplicaReport;
 use tributary_types::ChainId;
 
-use crate::chain::{ChainHandle, Published};
+use crate::chain::Published;
+use crate::hosted::HostedChains;
 use crate::stop::{Stop, StopState};
 
 /// Most committed blocks that a ready replica may still have to execute.
@@ -19,14 +20,13 @@ const BACKLOG_BLOCKS_MAX: u64 = 64;
 /// Reads the status that the chains publish.
 #[derive(Debug, Clone)]
 pub struct NodeReadiness {
-    chains: Vec<(ChainId, Arc<Published>)>,
+    chains: HostedChains,
     stop: Arc<Stop>,
 }
 
 impl NodeReadiness {
     #[must_use]
-    pub fn new<'a>(chains: impl Iterator<Item = &'a ChainHandle>, stop: Arc<Stop>) -> Self {
-        let chains = chains.map(|chain| (chain.chain, Arc::clone(&chain.published))).collect();
+    pub const fn new(chains: HostedChains, stop: Arc<Stop>) -> Self {
         Self { chains, stop }
     }
 
@@ -52,16 +52,17 @@ impl NodeReadiness {
             };
             (*chain, report)
         };
-        self.chains.iter().map(report).collect()
+        self.chains().iter().map(report).collect()
     }
 
-    pub fn chains(&self) -> &[(ChainId, Arc<Published>)] {
-        &self.chains
+    pub fn chains(&self) -> Vec<(ChainId, Arc<Published>)> {
+        self.chains.all().iter().map(|it| (it.chain, Arc::clone(&it.published))).collect()
     }
 
     /// The smallest of all chains: one that is busy reads its peers' clocks late.
     pub fn clock_offset_ms(&self) -> Option<i64> {
-        let offsets = self.chains.iter().filter_map(|(_, it)| it.pulse()?.health.clock_offset_ms);
+        let offsets =
+            self.chains().into_iter().filter_map(|(_, it)| it.pulse()?.health.clock_offset_ms);
         offsets.min_by_key(|offset| offset.unsigned_abs())
     }
 }
@@ -71,10 +72,9 @@ impl Readiness for NodeReadiness {
         if self.stop.state() != StopState::Running {
             return vec!["the node is stopping".to_owned()];
         }
-        self.chains
-            .iter()
-            .filter_map(|(chain, published)| why_not_ready(*chain, published))
-            .collect()
+        let chains = self.chains().into_iter();
+        let running = chains.filter_map(|(chain, published)| why_not_ready(chain, &published));
+        running.chain(self.chains.obstacles()).collect()
     }
 }
 

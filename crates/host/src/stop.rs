@@ -1,5 +1,6 @@
 //! How the process tells its threads to end.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
@@ -18,12 +19,19 @@ pub enum StopState {
 
 /// Shared by all threads; it only moves forward. Chains look at it at least once a tick.
 #[derive(Debug, Default)]
-pub struct Stop(AtomicU8);
+pub struct Stop(AtomicU8, Option<Arc<Self>>);
 
 impl Stop {
+    /// For one replica: it can stop alone, and stops with its node.
+    #[must_use]
+    pub fn within(node: &Arc<Self>) -> Self {
+        Self(AtomicU8::new(0), Some(Arc::clone(node)))
+    }
+
     #[must_use]
     pub fn state(&self) -> StopState {
-        match self.0.load(Ordering::Relaxed) {
+        let of_node = self.1.as_ref().map_or(0, |node| node.0.load(Ordering::Relaxed));
+        match self.0.load(Ordering::Relaxed).max(of_node) {
             0 => StopState::Running,
             1 => StopState::Stopping,
             _ => StopState::Killed,

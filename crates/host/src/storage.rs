@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError};
@@ -23,6 +23,7 @@ use tributary_types::ChainId;
 
 use crate::archive::marks::Marks;
 use crate::error::StartError;
+use crate::hosted::HostedChains;
 use crate::log::SharedLog;
 use crate::measure;
 use crate::packs::{self, Packs};
@@ -34,8 +35,8 @@ const MAINTENANCE_INTERVAL_MS: u64 = 2_000;
 pub struct Storage {
     /// For the log's thread and all chains.
     pub log: Arc<SharedLog>,
-    /// For the maintenance thread.
-    pub maintainer: LogMaintainer,
+    /// A purge excludes reads of the log: raft-engine can panic if both happen at once.
+    maintainer: RwLock<LogMaintainer>,
     /// For the thread of checkpoints.
     pub checkpoints: Checkpoints,
     /// For the archive's thread and all readers.
@@ -61,7 +62,7 @@ impl Storage {
         let log = RaftEngineLog::open(&data_dir.join("log"), limits)?;
         let database = Database::open(&data_dir.join("database"), DatabaseLimits::default())?;
         Ok(Self {
-            maintainer: log.maintainer(),
+            maintainer: RwLock::new(log.maintainer()),
             log: Arc::new(SharedLog::new(Box::new(log))),
             checkpoints: database.checkpoints(),
             blocks: Arc::new(database.blocks()),
@@ -83,7 +84,10 @@ impl Storage {
         Ok(Restored {
             recovering_lost_disk: data_dir::recovering_lost_disk(&self.data_dir, chain)?,
             checkpoint: self.checkpoints.load(chain)?,
-            log: self.log.load(chain)?,
+            log: {
+                let _no_purge = self.maintainer.read().unwrap_or_else(PoisonError::into_inner);
+                self.log.load(chain)?
+            },
             certified: self.last_certificate(chain)?,
         })
     }
@@ -111,15 +115,16 @@ impl Storage {
 /// # Errors
 /// [`StorageFault`]: the process must end.
 pub fn maintain(
-    maintainer: &LogMaintainer,
-    space_wanted: &BTreeMap<ChainId, Sender<()>>,
+    storage: &Storage,
+    chains: &HostedChains,
     ended: &Receiver<()>,
 ) -> Result<(), StorageFault> {
     let interval = Duration::from_millis(MAINTENANCE_INTERVAL_MS);
     while let Err(RecvTimeoutError::Timeout) = ended.recv_timeout(interval) {
-        let kept_by = maintainer.maintain()?;
+        let kept_by =
+            storage.maintainer.write().unwrap_or_else(PoisonError::into_inner).maintain()?;
         measure::log_kept_by(kept_by.len());
-        ask_for_space(&kept_by, space_wanted);
+        ask_for_space(&kept_by, &chains.space_wanted());
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tributary_service::data_dir::{self, DataDirError, Origin};
+use tributary_service::topology::NodeEntry;
 use tributary_service::wall_clock;
 use tributary_transport::{Endpoint, NodeLinks, PeerLink};
 use tributary_types::{Hash, TimeMs};
@@ -35,9 +36,13 @@ pub type Survey = Vec<(String, Result<PeerView, String>)>;
 /// # Errors
 /// [`StartError::Bind`].
 pub async fn ask_peers(checked: &Checked) -> Result<Survey, StartError> {
+    ask(checked, checked.peers()).await
+}
+
+async fn ask(checked: &Checked, nodes: Vec<&NodeEntry>) -> Result<Survey, StartError> {
     let endpoint = Endpoint::client(&checked.credentials)?;
     let (mut links, mut asking) = (NodeLinks::new(endpoint.clone()), JoinSet::new());
-    for peer in checked.peers() {
+    for peer in nodes {
         let (name, link) = (peer.name.clone(), links.to(&peer.name, peer.address));
         let signer = Signer::of(checked);
         asking.spawn(async move {
@@ -61,13 +66,23 @@ pub async fn create_data(checked: &Checked, origin: Origin) -> Result<(), StartE
     let directory = &checked.config.data_dir;
     if origin == Origin::New && !data_dir::has_data(directory)? {
         let has_seen = |view: &PeerView| view.generation.is_some();
-        let mut survey = ask_peers(checked).await?.into_iter();
+        // The ledger may have given it replicas that this machine no longer knows of.
+        let others =
+            checked.cluster.topology.nodes.iter().filter(|it| it.name != checked.node.name);
+        let nodes =
+            if checked.cluster.proof.is_some() { others.collect() } else { checked.peers() };
+        let mut survey = ask(checked, nodes).await?.into_iter();
         if let Some((peer, _)) = survey.find(|(_, view)| view.as_ref().is_ok_and(has_seen)) {
             return Err(DataDirError::NotNew { peer }.into());
         }
     }
     let chains = checked.hosted.iter().map(|hosted| hosted.place.chain);
-    Ok(data_dir::create(directory, origin, chains)?)
+    data_dir::create(directory, origin, chains)?;
+    // Former peers remember the generation of the lost data, and perhaps no replica recovers to overtake it.
+    if origin == Origin::Replacement && checked.hosted.is_empty() {
+        data_dir::record_generation(directory, wall_clock().get())?;
+    }
+    Ok(())
 }
 
 async fn view(link: &PeerLink, signer: &Signer) -> Option<PeerView> {

@@ -1,28 +1,40 @@
-//! Follows the topology file while a node runs: validators come and go, and addresses change.
+//! Follows the topology while a node runs: validators come and go, and addresses change. It reads the
+//! file, proves the ledger's topology if it hosts the HF chain, and asks other nodes for a newer one.
 //!
-//! The node's own address and replicas stay those of its start. A replica that the topology no longer
-//! has falls silent: a validator does not always learn from its chain that it has left.
+//! The node's own address stays that of its start. A replica that the topology no longer has falls
+//! silent: a validator does not always learn from its chain that it has left.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crossbeam_channel::Sender;
 use tokio::sync::watch;
+use tributary_ledger::proof::{TopologyProof, TopologyProofParts};
 use tributary_service::Topology;
 use tributary_service::topology::ReplicaPlace;
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
-use tributary_transport::{NodeLinks, PeerLink};
+use tributary_transport::topology::TopologyPoll;
+use tributary_transport::{NodeLinks, PeerLink, RefusalLog};
 
 use crate::chain::PeerInput;
+use crate::checked::Checked;
+use crate::hosted::HostedChains;
 use crate::network::{PeerLinks, PeerNetwork};
+use crate::trust::certified;
 
 /// The other nodes that host one of this node's chains, by name.
 pub type PeerNodes = BTreeMap<String, PeerLink>;
 
-pub struct TopologyFollower {
+/// Clones share the state.
+#[derive(Clone)]
+pub struct TopologyFollower(Arc<Mutex<State>>);
+
+struct State {
     links: NodeLinks,
     topology: watch::Sender<Arc<Topology>>,
+    /// That of `topology`.
+    proof: Option<Arc<TopologyProof>>,
     replicas: Vec<Replica>,
     peers: watch::Sender<PeerNodes>,
 }
@@ -36,39 +48,79 @@ struct Replica {
 }
 
 impl TopologyFollower {
-    pub fn new(links: NodeLinks, topology: Topology) -> Self {
-        let (replicas, peers) = Default::default();
-        Self { links, topology: watch::Sender::new(Arc::new(topology)), replicas, peers }
+    pub fn new(links: NodeLinks, checked: &Checked) -> Self {
+        let topology = watch::Sender::new(Arc::new(checked.cluster.topology.clone()));
+        let ((replicas, peers), proof) = (Default::default(), checked.cluster.proof.clone());
+        Self(Arc::new(Mutex::new(State { links, topology, proof, replicas, peers })))
     }
 
     pub fn topology(&self) -> watch::Receiver<Arc<Topology>> {
-        self.topology.subscribe()
+        self.lock().topology.subscribe()
+    }
+
+    pub fn proof(&self) -> Option<Arc<TopologyProof>> {
+        self.lock().proof.clone()
     }
 
     pub fn peers(&self) -> watch::Receiver<PeerNodes> {
-        self.peers.subscribe()
+        self.lock().peers.subscribe()
     }
 
     /// Connects a replica to the other validators of its chain. Needs a runtime.
-    pub fn dial(&mut self, place: ReplicaPlace, inputs: Sender<PeerInput>) -> PeerNetwork {
-        let (links, receiver) = watch::channel(None);
+    pub fn dial(&self, place: ReplicaPlace, inputs: Sender<PeerInput>) -> PeerNetwork {
+        let (state, (links, receiver)) = (&mut *self.lock(), watch::channel(None));
         let mut replica = Replica { place, inputs, links, nodes: BTreeMap::new() };
-        replica.follow(&self.topology.borrow(), &mut self.links);
-        self.replicas.push(replica);
-        self.publish_peers();
-        PeerNetwork::new(place.chain, receiver, self.topology())
+        replica.follow(&state.topology.borrow(), &mut state.links);
+        state.replicas.push(replica);
+        state.publish_peers();
+        PeerNetwork::new(place.chain, receiver, state.topology.subscribe())
     }
 
-    pub async fn run(mut self, mut file: TopologyFile) -> Result<(), Infallible> {
+    /// For a replica that has stopped.
+    pub fn hang_up(&self, place: ReplicaPlace) {
+        let mut state = self.lock();
+        for replica in state.replicas.extract_if(.., |replica| replica.place == place) {
+            replica.nodes.values().for_each(|(_, task)| task.abort());
+        }
+        state.publish_peers();
+    }
+
+    pub async fn run(self, checked: Arc<Checked>, chains: HostedChains) -> Result<(), Infallible> {
+        let (genesis, own) = (&checked.cluster.genesis, checked.node.name.as_str());
+        let (mut file, problems) =
+            (TopologyFile::new(checked.config.topology.clone()), RefusalLog::default());
+        let mut poll = TopologyPoll::new(&self.lock().links);
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
+            if let Some(hf_chain) = chains.get(genesis.hf_chain()) {
+                let newer = hf_chain.published.topology.after(file.version());
+                match certified(&hf_chain, newer, TopologyProofParts::certified).await {
+                    Ok(proof) => proof.iter().for_each(|proof| file.offer(proof, genesis)),
+                    Err(reason) => problems.problem("the ledger's topology", &reason),
+                }
+            }
+            let now = Arc::clone(&self.topology().borrow());
+            let others = now.sources().filter(|(name, ..)| *name != own);
+            let answer = poll.poll(&mut self.lock().links, others, (genesis, file.version()));
+            answer.iter().for_each(|proof| file.offer(proof, genesis));
             if let Some(topology) = file.changed_with_nodes() {
-                self.replicas.iter_mut().for_each(|it| it.follow(&topology, &mut self.links));
-                self.links.retain(|name| topology.node(name).is_some());
-                self.topology.send_replace(Arc::new(topology));
-                self.publish_peers();
+                self.lock().apply(topology, file.proof().cloned());
             }
         }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn apply(&mut self, topology: Topology, proof: Option<Arc<TopologyProof>>) {
+        self.replicas.iter_mut().for_each(|it| it.follow(&topology, &mut self.links));
+        self.links.retain(|name| topology.node(name).is_some());
+        self.topology.send_replace(Arc::new(topology));
+        self.proof = proof;
+        self.publish_peers();
     }
 
     fn publish_peers(&self) {

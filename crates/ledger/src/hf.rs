@@ -2,12 +2,13 @@
 //!
 //! User chains send statements to settle, and request money ([`messages`]). Merchants pay each
 //! other and withdraw here ([`payments`]). Changes by [`operations`] are announced to every user
-//! chain. The [`records`] of documents are here too.
+//! chain. The [`records`] of documents and the cluster's [`topology`] are here too.
 
 pub(crate) mod messages;
 pub(crate) mod operations;
 pub(crate) mod payments;
 pub(crate) mod records;
+pub(crate) mod topology;
 
 use std::collections::BTreeMap;
 
@@ -18,6 +19,7 @@ use crate::clearing::ClearingHouse;
 use crate::collections::hashed::Hashed;
 use crate::collections::table::Table;
 use crate::hf::records::Records;
+use crate::hf::topology::StoredTopology;
 use crate::limits::CHAINS_MAX;
 use crate::state::Core;
 use crate::state::merchant::Merchant;
@@ -29,6 +31,7 @@ pub(crate) struct HfChain {
     pub(crate) last_statements: Hashed<LastStatements>,
     pub(crate) records: Records,
     pub(crate) clearing: ClearingHouse,
+    pub(crate) topology: StoredTopology,
 }
 
 /// The last statement of every user chain.
@@ -53,6 +56,7 @@ impl HfChain {
             last_statements: Hashed::new(LastStatements(chains.collect())),
             records: Records::default(),
             clearing: ClearingHouse::default(),
+            topology: StoredTopology::default(),
         }
     }
 }

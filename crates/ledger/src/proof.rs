@@ -15,6 +15,7 @@ mod evidence;
 mod exchange;
 mod routes;
 mod shape;
+mod topology;
 mod trust;
 
 pub use block::BlockProof;
@@ -25,7 +26,9 @@ pub use evidence::EvidenceProof;
 pub use exchange::{ExchangeProof, ProvedLeg};
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
-pub use trust::{TrustProof, TrustProofParts, TrustVersion};
+pub(crate) use topology::with_topology;
+pub use topology::{ProofVersion, TopologyProof, TopologyProofParts};
+pub use trust::{TrustProof, TrustProofParts};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -210,6 +213,8 @@ pub enum ProofError {
     OtherPayment,
     #[error(transparent)]
     Evidence(#[from] EvidenceError),
+    #[error("the topology is not the certified one")]
+    Topology,
 }
 
 impl StateProofParts {

@@ -27,6 +27,8 @@ pub const RULES_WITH_CLEARING: u64 = 8;
 pub const RULES_WITH_COMPLIANCE: u64 = 8;
 /// The first version under which a chain can run the BFT engine.
 pub const RULES_WITH_BFT: u64 = 8;
+/// The first version under which the HF chain keeps the topology.
+pub const RULES_WITH_TOPOLOGY: u64 = 8;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 

@@ -189,7 +189,10 @@ impl Validators {
     }
 
     /// Checks a stored or received state against the chain's first set.
-    pub(crate) fn verify(
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub fn verify(
         &self,
         cluster: &Hash,
         chain: ChainId,

@@ -18,6 +18,7 @@ pub mod payees;
 pub mod policy;
 mod present;
 pub mod progress;
+pub mod routers;
 pub mod statement;
 pub mod status;
 pub mod texts;

@@ -59,7 +59,7 @@ pub async fn of_validators(client: &Client, chain: ChainId) -> Result<Option<Pro
         (_, Some(number)) => {
             let found = heights(client, chain).await?.into_iter().find(|it| it.0 == number);
             let what = match found.map(|it| it.1) {
-                None => "to be in topology.toml".to_owned(),
+                None => "to be in the topology".to_owned(),
                 Some(None) => "to start".to_owned(),
                 Some(Some(height)) => format!("to catch up: block {height} of {}", answer.height),
             };

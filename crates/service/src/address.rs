@@ -33,6 +33,14 @@ impl Address {
     }
 
     #[must_use]
+    pub const fn port(&self) -> u16 {
+        match self {
+            Self::Ip(address) => address.port(),
+            Self::Named { port, .. } => *port,
+        }
+    }
+
+    #[must_use]
     pub fn with_port(&self, port: u16) -> Self {
         match self {
             Self::Ip(address) => Self::Ip((address.ip(), port).into()),

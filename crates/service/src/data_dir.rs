@@ -19,6 +19,8 @@
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
 //!                             disk
+//! data_dir/returning/unknown  exists until the node has learnt which chains the ledger had given to the
+//!                             lost disk
 //! ```
 
 use std::collections::BTreeMap;
@@ -44,6 +46,7 @@ const DATABASE: &str = "database";
 const REVOCATIONS: &str = "revocations";
 const RESTORING: &str = "restoring";
 const RETURNING: &str = "returning";
+const UNKNOWN_CHAINS: &str = "returning/unknown";
 
 /// Why a data directory is created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -107,6 +110,7 @@ pub fn create(
     make(data_dir)?;
     if origin == Origin::Replacement {
         make(&data_dir.join(RETURNING))?;
+        make_file(&data_dir.join(UNKNOWN_CHAINS))?;
         for chain in chains {
             make_file(&mark(data_dir, chain))?;
         }
@@ -300,6 +304,29 @@ fn has_lost_log(data_dir: &Path) -> Result<bool, DataDirError> {
 /// [`DataDirError::Io`].
 pub fn recovering_lost_disk(data_dir: &Path, chain: ChainId) -> Result<bool, DataDirError> {
     exists(&mark(data_dir, chain))
+}
+
+/// Whether the lost disk may have had further chains than those that are known to recover.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn has_unknown_chains(data_dir: &Path) -> Result<bool, DataDirError> {
+    exists(&data_dir.join(UNKNOWN_CHAINS))
+}
+
+/// Records that the lost disk had these chains too, and no further ones.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn record_lost_chains(
+    data_dir: &Path,
+    chains: impl IntoIterator<Item = ChainId>,
+) -> Result<(), DataDirError> {
+    chains.into_iter().try_for_each(|chain| make_file(&mark(data_dir, chain)))?;
+    sync(&data_dir.join(RETURNING))?;
+    let unknown = data_dir.join(UNKNOWN_CHAINS);
+    fs::remove_file(&unknown).map_err(at(&unknown))?;
+    sync(&data_dir.join(RETURNING))
 }
 
 /// Records that the replica has recovered. If this record is lost, the replica recovers again.

@@ -190,7 +190,9 @@ impl Shared {
         let files =
             usage.and_then(|it| Some(Limit::OPEN_FILES.at(it.open_files, it.open_files_max?)));
         let limits = files.into_iter().collect();
-        let mut status = ProcessStatus { reasons, usage, limits, ..self.constant.clone() };
+        let topology_serial = crate::topology_file::serial_in_use();
+        let mut status =
+            ProcessStatus { reasons, usage, limits, topology_serial, ..self.constant.clone() };
         (self.details)(&mut status);
         if let Some(node) = &mut status.node {
             node.forecasts = self.forecaster().forecasts(self.started.elapsed());

@@ -41,6 +41,9 @@ pub struct ProcessStatus {
     /// The hash of that list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trust_list: Option<tributary_types::Hash>,
+    /// The serial of the ledger's topology that it uses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topology_serial: Option<u64>,
     /// Says whose lists it believes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub anchor: Option<String>,

@@ -27,6 +27,9 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
     page.one("process_start_time_seconds", help, seconds(status.started_ms));
     let help = "The serial of the charter's list of CAs that the process applies; 0 without one.";
     page.one("tributary_trust_list_serial", help, status.trust_serial.unwrap_or(0));
+    let help =
+        "The serial of the ledger's topology that the process uses; 0 while it has only a file.";
+    page.one("tributary_topology_serial", help, status.topology_serial.unwrap_or(0));
     if let Some(ends_ms) = status.certificate_ends_ms {
         let help = "When the first certificate of the process or its CA ends, as Unix time.";
         page.one("tributary_certificate_end_timestamp_seconds", help, seconds(ends_ms));

@@ -31,8 +31,8 @@ impl TlsPaths {
     /// else beside its certificate.
     #[must_use]
     pub fn trust_file(&self, process: &str) -> PathBuf {
-        let (name, given) = (format!("{process}.trust"), std::env::var_os("STATE_DIRECTORY"));
-        match given.and_then(|all| std::env::split_paths(&all).next()) {
+        let name = format!("{process}.trust");
+        match state_directory() {
             Some(directory) => directory.join(name),
             None => self.certificate.with_file_name(name),
         }
@@ -53,4 +53,9 @@ impl TlsPaths {
         }
         Ok(())
     }
+}
+
+/// The directory that systemd gives the process for its files.
+pub(crate) fn state_directory() -> Option<PathBuf> {
+    std::env::split_paths(&std::env::var_os("STATE_DIRECTORY")?).next()
 }

@@ -1,5 +1,5 @@
-//! The cluster's topology, `topology.toml`: the address and the tasks of each process. The file is
-//! the same on every machine.
+//! The cluster's topology, `topology.toml`: the address and the tasks of each process. Once the
+//! ledger has a topology, the file only adds to that, and the proof is [`stored`] with it.
 //!
 //! ```toml
 //! [[node]]
@@ -28,6 +28,9 @@
 //!
 //! `Topology<Address>` is the file as it is written. In `Topology` the names are looked up.
 
+mod merge;
+pub mod stored;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -38,6 +41,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_types::{ChainId, InstitutionId};
 
+use self::stored::StoredTopology;
 use crate::address::Address;
 use crate::resolver::Resolver;
 
@@ -121,8 +125,9 @@ pub struct ObserverEntry<A = SocketAddr> {
     pub http: A,
 }
 
-/// `topology.toml` lists the processes of a cluster, and is the same on every machine. It has no
-/// secrets, and running processes follow changes of it. An address is an IPv4 address or a host
+/// `topology.toml` lists the processes of a cluster. It has no secrets, and running processes follow
+/// changes of it. Until the ledger has the topology, the file is the same on every machine. From then
+/// on it only overrides addresses, and adds what the ledger has never listed. An address is an IPv4 address or a host
 /// name, with a port. Environment variables and `--set` do not apply to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(deserialize = "A: Deserialize<'de>"))]
@@ -193,12 +198,16 @@ impl Topology {
     /// # Errors
     /// [`TopologyError`], one sentence.
     pub fn load_as(path: &Path, own: &str) -> Result<Self, TopologyError> {
-        let (written, mut resolver) = (Topology::read(path)?, Resolver::new());
-        resolver.update(&written.host_names(), LOOKUP_WAIT);
-        Ok(written.map(|name, address| match address {
-            Address::Named { port, .. } if name == own => (Ipv4Addr::UNSPECIFIED, *port).into(),
-            _ => resolver.resolve(address),
-        }))
+        Ok(Topology::read(path)?.look_up_as(own))
+    }
+
+    /// The nodes that can be asked for the ledger's topology: name, address, and whether it hosts the
+    /// HF chain.
+    pub fn sources(&self) -> impl Iterator<Item = (&str, SocketAddr, bool)> + Clone {
+        self.nodes.iter().map(|node| {
+            let is_hf = node.role == NodeRole::HfAggregator && !node.replicas.is_empty();
+            (node.name.as_str(), node.address, is_hf)
+        })
     }
 
     /// The QUIC address of a validator's node.
@@ -209,11 +218,35 @@ impl Topology {
 }
 
 impl Topology<Address> {
-    /// Reads and checks a topology file. It looks up no name.
+    /// Reads and checks a topology file, and joins it with the ledger's topology if this machine has
+    /// that. It looks up no name.
     ///
     /// # Errors
     /// [`TopologyError`], one sentence.
     pub fn read(path: &Path) -> Result<Self, TopologyError> {
+        let file = Self::read_file(path)?;
+        Ok(match StoredTopology::of(path).newest() {
+            Some(proof) => file.with_ledger(&proof.topology),
+            None => file,
+        })
+    }
+
+    /// Looks up the host names. The addresses of the process `own` become those at which it listens.
+    #[must_use]
+    pub fn look_up_as(&self, own: &str) -> Topology {
+        let mut resolver = Resolver::new();
+        resolver.update(&self.host_names(), LOOKUP_WAIT);
+        self.map(|name, address| match address {
+            Address::Named { port, .. } if name == own => (Ipv4Addr::UNSPECIFIED, *port).into(),
+            _ => resolver.resolve(address),
+        })
+    }
+
+    /// As [`Topology::read`], without the ledger's topology.
+    ///
+    /// # Errors
+    /// [`TopologyError`], one sentence.
+    pub fn read_file(path: &Path) -> Result<Self, TopologyError> {
         let shown = path.display().to_string();
         let text = std::fs::read_to_string(path)
             .map_err(|source| TopologyError::Unreadable { path: shown.clone(), source })?;
@@ -332,7 +365,8 @@ impl<A: Clone + Into<Address>> Topology<A> {
         nodes.chain(routers).chain(self.relays.iter().map(|r| (&r.http, &r.name))).chain(observers)
     }
 
-    fn names(&self) -> impl Iterator<Item = (&'static str, &str)> {
+    /// The kind and the name of each process.
+    pub fn names(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let nodes = self.nodes.iter().map(|node| ("node", node.name.as_str()));
         let routers = self.routers.iter().map(|router| ("router", router.name.as_str()));
         let relays = self.relays.iter().map(|relay| ("relay", relay.name.as_str()));

@@ -1,14 +1,30 @@
-//! Notices changes of `topology.toml`, and of the addresses of its host names, while a process runs.
+//! Notices changes of the topology while a process runs: of `topology.toml`, of the stored proof of the
+//! ledger's topology, and of the addresses of host names.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+
+use tributary_ledger::Genesis;
+use tributary_ledger::proof::{ProofVersion, TopologyProof};
 
 use crate::address::Address;
 use crate::resolver::Resolver;
 use crate::topology::Topology;
+use crate::topology::stored::{Stamp, StoreError, StoredTopology, check_signers};
 
-/// How often a process looks at the file.
+/// How often a process looks at the files.
 pub const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A process follows one topology.
+static SERIAL_IN_USE: AtomicU64 = AtomicU64::new(0);
+
+/// The serial of the ledger's topology that this process uses. `None` while it has only a file.
+#[must_use]
+pub fn serial_in_use() -> Option<u64> {
+    Some(SERIAL_IN_USE.load(Ordering::Relaxed)).filter(|serial| *serial > 0)
+}
 
 #[derive(Debug)]
 pub struct TopologyFile {
@@ -16,22 +32,67 @@ pub struct TopologyFile {
     /// The content at the last look. `None` if it could not be read.
     seen: Option<Vec<u8>>,
     last_good: Topology<Address>,
+    stored: StoredTopology,
+    stamp: Stamp,
+    proof: Option<Arc<TopologyProof>>,
+    /// `last_good` with the topology of `proof`.
+    merged: Topology<Address>,
+    /// A valid proof that could not be stored, until the next look.
+    unstored: Option<TopologyProof>,
+    /// Why the last offered proof is not stored. It is logged once.
+    refusal: Option<String>,
     resolver: Resolver,
 }
 
 impl TopologyFile {
     #[must_use]
     pub fn new(path: PathBuf) -> Self {
-        Self { path, seen: None, last_good: Topology::default(), resolver: Resolver::new() }
+        let (seen, last_good, stamp, proof, merged, unstored, refusal) = Default::default();
+        let (stored, resolver) = (StoredTopology::of(&path), Resolver::new());
+        Self { path, seen, last_good, stored, stamp, proof, merged, unstored, refusal, resolver }
     }
 
-    /// The topology at the first call, and whenever the file or an address has changed. A bad file is
+    /// The topology at the first call, and whenever a file or an address has changed. A bad file is
     /// logged once. It never waits for a lookup: the address comes with a later call.
     pub fn changed(&mut self) -> Option<Topology> {
-        let is_new = self.read_if_changed();
-        let has_moved = self.resolver.update(&self.last_good.host_names(), Duration::ZERO);
-        (is_new || has_moved)
-            .then(|| self.last_good.map(|_, address| self.resolver.resolve(address)))
+        let is_new = self.read_if_changed() | self.read_proof_if_changed();
+        if is_new {
+            self.merged = match &self.proof {
+                Some(proof) => self.last_good.clone().with_ledger(&proof.topology),
+                None => self.last_good.clone(),
+            };
+        }
+        let has_moved = self.resolver.update(&self.merged.host_names(), Duration::ZERO);
+        (is_new || has_moved).then(|| self.merged.map(|_, address| self.resolver.resolve(address)))
+    }
+
+    /// The proof in the topology that [`TopologyFile::changed`] has last returned.
+    #[must_use]
+    pub const fn proof(&self) -> Option<&Arc<TopologyProof>> {
+        self.proof.as_ref()
+    }
+
+    #[must_use]
+    pub fn version(&self) -> Option<ProofVersion> {
+        self.proof.as_ref().map(|proof| proof.version())
+    }
+
+    /// Takes a proof if it is valid and newer, and stores it. It counts from the next [`TopologyFile::changed`].
+    pub fn offer(&mut self, proof: &TopologyProof, genesis: &Genesis) {
+        let known = self.unstored.as_ref().or(self.proof.as_deref());
+        let checked = known.map_or(Ok(()), |known| check_signers(known, proof, genesis));
+        let reason = match checked.and_then(|()| self.stored.store(proof, genesis)) {
+            Ok(()) => return,
+            // The process goes on with it, and learns it again after a restart.
+            Err(error @ StoreError::Io { .. }) => {
+                self.unstored = Some(proof.clone());
+                error.to_string()
+            }
+            Err(error) => format!("the last good topology stays in use: {error}"),
+        };
+        if self.refusal.replace(reason.clone()).is_none_or(|before| before != reason) {
+            tracing::warn!("{reason}");
+        }
     }
 
     fn read_if_changed(&mut self) -> bool {
@@ -41,7 +102,22 @@ impl TopologyFile {
         }
         self.seen = content;
         let warn = |error: &_| tracing::warn!("the last good topology stays in use: {error}");
-        Topology::read(&self.path).inspect_err(warn).map(|read| self.last_good = read).is_ok()
+        Topology::read_file(&self.path).inspect_err(warn).map(|read| self.last_good = read).is_ok()
+    }
+
+    /// A running process never goes back to an older proof, whatever happens to the files.
+    fn read_proof_if_changed(&mut self) -> bool {
+        let (stamp, unstored) = (self.stored.stamp(), self.unstored.take());
+        let stored =
+            (std::mem::replace(&mut self.stamp, stamp) != self.stamp).then(|| self.stored.newest());
+        let newest =
+            stored.flatten().into_iter().chain(unstored).max_by_key(TopologyProof::version);
+        let newer = newest.filter(|it| Some(it.version()) > self.version());
+        let Some(newer) = newer else { return false };
+        tracing::info!("the ledger's topology {} is in use", newer.topology.serial);
+        SERIAL_IN_USE.store(newer.topology.serial, Ordering::Relaxed);
+        self.proof = Some(Arc::new(newer));
+        true
     }
 
     /// As [`TopologyFile::changed`], but passes over a topology without nodes: a file that is being

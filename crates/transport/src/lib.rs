@@ -59,6 +59,7 @@ mod server_connection;
 mod socket;
 mod stats;
 mod stream;
+pub mod topology;
 pub mod trust;
 mod unix_sockets;
 mod validity;

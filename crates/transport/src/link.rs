@@ -312,6 +312,13 @@ impl PeerLink {
         session.as_ref().is_some_and(|it| Protocol::of(&it.connection) >= Protocol::TypedErrors)
     }
 
+    /// Whether the peer is connected, and its program is new enough to be asked for the ledger's topology.
+    #[must_use]
+    pub fn knows_topology(&self) -> bool {
+        let session = self.session.borrow();
+        session.as_ref().is_some_and(|it| Protocol::of(&it.connection) >= Protocol::Trust)
+    }
+
     /// The reason, if the last attempt to connect failed because this end's or the peer's
     /// certificate is revoked.
     #[must_use]

@@ -17,6 +17,11 @@ impl NodeLinks {
         Self { endpoint, by_name: BTreeMap::new() }
     }
 
+    #[must_use]
+    pub const fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
     /// The link to a node. If it had another address, its next connection goes to this one.
     pub fn to(&mut self, name: &str, address: SocketAddr) -> PeerLink {
         let dial = || self.endpoint.connect(address, Expected::named(RoleKind::Node, name));

@@ -202,6 +202,10 @@ domains! {
     Entries = "tributary 2026 entries leaf v1",
     /// The generation of a node's data. The node signs this hash.
     Generation = "tributary 2026 data generation v1",
+    /// The key of a validator that the ledger gives to a node, from that node's seed.
+    ValidatorSeed = "tributary 2026 validator seed v1",
+    /// The key that a node offers for a validator signs this hash.
+    KeyOffer = "tributary 2026 validator key offer v1",
     /// The next validator set of a chain. The validators before it sign this hash.
     Succession = "tributary 2026 succession v1",
     /// What a cluster was restored from.

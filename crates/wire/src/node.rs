@@ -3,7 +3,10 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::epoch::Epochs;
+use tributary_chain::signers::KeySignature;
+use tributary_chain::succession::Succession;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
+use tributary_ledger::proof::{ProofVersion, TopologyProof};
 use tributary_ledger::sealed::SealedInfo;
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::{
@@ -117,6 +120,10 @@ pub enum NodeRequestOf<B> {
     DeliverWatched { chain: ChainId, deliveries: Vec<Canonical<Delivery>> },
     /// From auditors: a backup has the chain's blocks up to the one whose header has this hash.
     BackedUp { chain: ChainId, height: BlockHeight, header: Hash },
+    /// Asks for the topology that the node keeps, if that is newer than this version. No chain is read.
+    Topology { known: Option<ProofVersion> },
+    /// From routers: asks for the key with which the node would sign as this validator.
+    ValidatorKey { chain: ChainId, validator: u16 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -149,6 +156,10 @@ pub enum NodeReply {
     Proved(Box<ProvedReceipts>),
     BatchConfirmed(BatchConfirmation),
     BackedUp,
+    /// `None` if the node has no newer one. A certificate travels without its successions, so they are beside it.
+    Topology(Option<Box<(TopologyProof, Vec<Succession>)>>),
+    /// With its signature over `key_offer_hash`.
+    ValidatorKey(KeySignature),
 }
 
 /// A part of a snapshot, which is the canonical bytes of its pages, one after the other.

@@ -13,7 +13,7 @@ use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::governance::{Act, GovernanceView, Inventory};
 use tributary_ledger::proof::{
     BlockProof, ClearingProof, DocumentProof, ExchangeProof, OutcomeProof, RecordProof,
-    RoutesProof, ShapeProof, StateProof,
+    RoutesProof, ShapeProof, StateProof, TopologyProof,
 };
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::signers::AccountSigners;
@@ -202,6 +202,8 @@ pub enum Query {
     Compliance(ComplianceQuery),
     /// All legs of the exchange that has a leg with this id, with their proof, on the chain that accepted it.
     ProveExchange(PaymentId),
+    /// The ledger's topology with its proof, on the HF chain.
+    ProveTopology,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -286,6 +288,7 @@ pub enum AnswerValue {
     ReceiptPath(RangePath),
     Compliance(Box<ComplianceAnswer>),
     ExchangeProof(Option<Box<ExchangeProof>>),
+    TopologyProof(Option<Box<TopologyProof>>),
 }
 
 /// One page of events.

@@ -3,7 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use tributary_chain::signers::KeySignature;
 use tributary_chain::terms::PaymentTerms;
+use tributary_chain::trust::PeerName;
 use tributary_chain::{Operation, SealedBatch, batch::OwnerSignature};
 use tributary_ledger::proof::RoutesProof;
 use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, canonical};
@@ -68,6 +70,12 @@ pub enum RouterRequest {
     /// Asks every replica for the status of its engine.
     Engines,
     Message(Box<MessageRequest>),
+    /// Asks a node for the key with which it would sign as this validator.
+    ValidatorKey {
+        node: PeerName,
+        chain: ChainId,
+        validator: u16,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,6 +105,8 @@ pub enum RouterReply {
     /// Chain, validator and status; `None` if it did not answer, or does not know the question.
     Engines(Vec<(ChainId, u16, Option<EngineStatus>)>),
     Message(Box<MessageReply>),
+    /// With its signature over `key_offer_hash`.
+    ValidatorKey(KeySignature),
 }
 
 /// What a router remembers of a batch.

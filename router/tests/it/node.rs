@@ -251,6 +251,8 @@ impl Handler for Node {
             NodeRequest::Deliver { .. }
             | NodeRequest::DeliverWatched { .. }
             | NodeRequest::BackedUp { .. }
+            | NodeRequest::Topology { .. }
+            | NodeRequest::ValidatorKey { .. }
             | NodeRequest::Outgoing { .. }
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster

@@ -27,23 +27,29 @@ fn lines(page: &str, heading: &str) -> Vec<String> {
     commands(page, heading).into_iter().map(|(line, _)| line).collect()
 }
 
+pub fn switch_or_skip(site: &Path) -> Option<Namespace> {
+    let switch = Namespace::switch(site);
+    if switch.is_none() {
+        tributary_testing::needs::skip(
+            "this needs root, `unshare`, `ip`, `useradd`, `setpriv`, `curl`, `dpkg`, and \
+             the kernel's veth and bridge",
+        );
+    }
+    switch
+}
+
 #[test]
 fn three_machines_follow_the_guides_and_a_changed_address() {
     let folder = scratch();
     let site = folder.path();
-    let Some(switch) = Namespace::switch(site) else {
-        return tributary_testing::needs::skip(
-            "this needs root, `unshare`, `ip`, `useradd`, `setpriv`, `curl`, `dpkg`, and \
-             the kernel's veth and bridge",
-        );
-    };
+    let Some(switch) = switch_or_skip(site) else { return };
     let mut ips = ["10.20.1.10", "10.20.2.10", "10.20.3.10"];
     publish(site, ips);
     let mut machines = [0, 1, 2].map(|at| switch.machine(FOUNDERS[at], ips[at]));
     set_up(&mut machines);
     refuse_local_commands(&mut machines[0]);
     try_a_load(&mut machines[1]);
-    back_up_and_restore(&mut machines);
+    back_up_and_restore(&mut machines, "10.00 GBP");
     let read = serve(site, &mut machines[1]);
     add_chain(&switch, &mut machines);
 
@@ -66,7 +72,7 @@ fn three_machines_follow_the_guides_and_a_changed_address() {
     alpha.says("sudo tributary account ann", 1, "cannot look up the host name alpha.example");
 }
 
-fn set_up(machines: &mut [Namespace]) {
+pub fn set_up(machines: &mut [Namespace]) {
     let (mut typed, mut said) = (0, String::new());
     for (line, comment) in commands(README, "## Set up") {
         let place = comment.strip_prefix("on ").expect("a machine");
@@ -104,7 +110,8 @@ fn try_a_load(bravo: &mut Namespace) {
     bravo.says("sudo tributary loadtest", 2, "give --cluster /etc/tributary");
 }
 
-fn back_up_and_restore(machines: &mut [Namespace]) {
+/// `balance` is that of Ann.
+pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
     let typed = lines(BACKUP, "## Back up\n").into_iter();
     let said: Vec<_> = typed.map(|line| machines[0].says(&line, 0, "")).collect();
     let verified = said.last().and_then(|said| said.split_once("Backup ")).expect("an id").1;
@@ -123,7 +130,7 @@ fn back_up_and_restore(machines: &mut [Namespace]) {
             machine.says(&line.replace("--id ID", &format!("--id {id}")), 0, "");
         }
     }
-    machines[0].says("sudo tributary account ann", 0, "10.00 GBP");
+    machines[0].says("sudo tributary account ann", 0, balance);
 }
 
 /// Returns a command that reads from the cluster through the gateway.

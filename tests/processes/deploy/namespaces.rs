@@ -5,9 +5,13 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
 
 use crate::cluster::{program, shown, text, wait_until};
 use crate::data::tests_folder;
@@ -35,6 +39,33 @@ pub struct Namespace {
     keeper: Child,
     /// With their roles.
     units: Vec<(String, Child)>,
+}
+
+/// A script that runs beside the test's other steps. It is killed when this is dropped.
+pub struct Job {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Job {
+    /// Waits until it has succeeded, and returns its output.
+    #[track_caller]
+    pub fn finish(mut self) -> String {
+        let status = self.child.wait().expect("it ends");
+        let said = fs::read_to_string(&self.log).expect("its output");
+        assert!(status.success(), "{status}\n{said}");
+        said
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        if self.child.try_wait().expect("its status").is_none() {
+            let group = Pid::from_raw(self.child.id().try_into().expect("a pid"));
+            killpg(group, Signal::SIGKILL).expect("it runs");
+            self.child.wait().expect("the process ends");
+        }
+    }
 }
 
 impl Namespace {
@@ -119,6 +150,15 @@ impl Namespace {
         let said = text(&output.stdout) + &text(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "{script} on {}\n{said}", self.name);
         said
+    }
+
+    /// Starts a script as root.
+    pub fn start_job(&self, name: &str, script: &str) -> Job {
+        let mut command = self.shell(&format!("exec > {name}.log 2>&1; {script}"));
+        Job {
+            child: command.process_group(0).spawn().expect("it starts"),
+            log: self.site.join(format!("{name}.log")),
+        }
     }
 
     pub fn wait_for(&self, what: &str, line: &str) {

@@ -21,6 +21,8 @@ use crate::cluster::arguments::{engine_parser, parse_replicas};
 use crate::cluster::grow::LocalCluster;
 use crate::directory::Kind;
 use crate::exit::{WrongUsage, tell};
+use crate::machines::listing::{Listing, tidy_topology};
+use crate::machines::moves::{key_of, node_for};
 use crate::output::Format;
 
 #[derive(Debug, Args)]
@@ -39,7 +41,10 @@ pub struct AddArguments {
     /// Public keys of nodes that you start yourself, in order. The command then only registers.
     #[arg(long, value_name = "KEYS", value_delimiter = ',', conflicts_with = "take_share")]
     validators: Vec<PublicKey>,
-    /// On a local cluster: then move slots from the fullest chains, until the new one has as many.
+    /// Running machines that host it beside their other chains, one validator each.
+    #[arg(long, value_name = "MACHINES", value_delimiter = ',', conflicts_with_all = ["nodes", "validators"])]
+    on: Vec<String>,
+    /// On a local cluster, or with --on: then move slots from the fullest chains, until the new one has as many.
     #[arg(long)]
     take_share: bool,
     #[command(flatten)]
@@ -54,12 +59,26 @@ pub async fn run(
 ) -> Result<()> {
     let shape = read(client).await?.value;
     check_rules(client).await?;
-    let remote = || not_started_here(root, "give the keys of the new nodes by --validators");
-    let is_local = arguments.validators.is_empty();
+    let remote = || {
+        not_started_here(
+            root,
+            "name running machines by --on",
+            "give the keys of the new nodes by --validators",
+        )
+    };
+    let is_local = arguments.validators.is_empty() && arguments.on.is_empty();
     let local = is_local.then(|| LocalCluster::open(root)?.with_context(remote));
     let local = local.transpose()?;
     let (id, known) = arguments.chain(client, &shape, local.as_ref())?;
     let (engine, count) = arguments.consensus(client, known).await?;
+    let mut listing = match arguments.on.is_empty() {
+        true => None,
+        false => Some(Listing::read(client, root).await?),
+    };
+    let offered = match &mut listing {
+        Some(listing) => arguments.offered_keys(listing, id).await?,
+        None => arguments.validators.clone(),
+    };
     if arguments.options.dry_run {
         let with = if engine.is_raft() { "" } else { " Engine: bft." };
         tell(&format!("Chain {id} would join. Validators: {count}.{with}"));
@@ -72,34 +91,53 @@ pub async fn run(
             local.set_unfinished(Some(id))?;
             local.validator_keys(id, count)?
         }
-        None => arguments.validators.clone(),
+        None => offered,
     };
     let validators = ValidatorSet::new(0, keys)?;
     ensure!(
         known.is_none_or(|known| known.validators == validators),
-        "chain {id} exists with other validators"
+        "chain {id} exists with other validators: for a further chain, give its --id"
     );
     // A resolution allows the order only once.
     if known.is_none() {
         order(client, root, ShapeChange::AddChain(NewChain { id, validators })).await?;
     }
-    let Some(local) = local else {
+    if local.is_none() && listing.is_none() {
         match known.is_some_and(|it| it.status == ChainStatus::Active) && !engine.is_raft() {
             true => prepare_for_slots(client, root, id, engine).await?,
             false => tell_next_steps(root, id, engine),
         }
         return moves::show_slots(client, format).await;
-    };
-    tell(&format!("Chain {id} is registered. Its nodes are starting."));
-    local.add_nodes(id, count, &birth(client).await?)?;
-    local.unlock()?;
-    wait_until_active(client, &local, id).await?;
+    }
+    start_nodes(client, local.as_ref(), listing, (id, count)).await?;
     prepare_for_slots(client, root, id, engine).await?;
     match arguments.take_share {
         true => moves::run(client, root, &Wanted::Share(id), &arguments.options, format).await?,
         false => moves::show_slots(client, format).await?,
     }
-    local.set_unfinished(None)
+    local.map_or(Ok(()), |local| local.set_unfinished(None))
+}
+
+/// On a local cluster, or on the machines of the ledger's topology. Returns once the chain is active.
+async fn start_nodes(
+    client: &Client,
+    local: Option<&LocalCluster>,
+    mut listing: Option<Listing<'_>>,
+    (id, count): (ChainId, u16),
+) -> Result<()> {
+    tell(&format!("Chain {id} is registered. Its nodes are starting."));
+    if let Some(local) = local {
+        local.add_nodes(id, count, &birth(client).await?)?;
+        local.unlock()?;
+    }
+    if let Some(listing) = &mut listing {
+        listing.commit(&listing.present().await?).await?;
+    }
+    wait_until_active(client, local, id).await?;
+    if let Some(listing) = &mut listing {
+        listing.tidy().await?;
+    }
+    Ok(())
 }
 
 /// Gives an active chain the rules of the others, and its engine.
@@ -134,6 +172,25 @@ fn tell_next_steps(root: &Path, id: ChainId, engine: EngineKind) {
 }
 
 impl AddArguments {
+    /// The keys with which the nodes of `--on` would sign for this chain.
+    async fn offered_keys(
+        &self,
+        listing: &mut Listing<'_>,
+        chain: ChainId,
+    ) -> Result<Vec<PublicKey>> {
+        let (present, mut nodes, mut keys) = (listing.present().await?, Vec::new(), Vec::new());
+        for (number, machine) in (0..).zip(&self.on) {
+            let node = node_for(listing, &present, machine, (chain, number))?;
+            ensure!(!nodes.contains(&node), "--on names {machine} twice");
+            keys.push(key_of(listing, &node, chain, number).await?);
+            nodes.push(node);
+        }
+        if listing.proof.is_none() && !self.options.dry_run {
+            listing.commit(&present).await?;
+        }
+        Ok(keys)
+    }
+
     /// The engine, and the number of validators.
     async fn consensus(
         &self,
@@ -144,7 +201,7 @@ impl AddArguments {
             Some(engine) => engine,
             None => client.admin().engine(client.genesis().hf_chain()).await?.kind(),
         };
-        let count = match (self.validators.len(), self.nodes, known) {
+        let count = match (self.validators.len().max(self.on.len()), self.nodes, known) {
             (0, Some(nodes), _) => nodes.into(),
             (0, None, Some(known)) => known.validators.keys().len(),
             (0, None, None) if engine.is_raft() => client.genesis().chains[0].validators.len(),
@@ -167,9 +224,16 @@ impl AddArguments {
         shape: &'a ShapeView,
         local: Option<&LocalCluster>,
     ) -> Result<(ChainId, Option<&'a AddedChain>)> {
+        let is_unfinished = |chain: ChainId| {
+            let awaits_slots =
+                shape.moves.iter().flat_map(|it| &it.ranges).any(|it| it.chain == chain);
+            shape.added.last().is_some_and(|last| last.id == chain)
+                && (awaits_slots || !shape.routes.user_chains().contains(&chain))
+        };
         let is_meant = |chain: &&AddedChain| match (self.id, local) {
             _ if chain.status == ChainStatus::Cancelled => false,
             (Some(id), _) => id == chain.id,
+            (None, None) if !self.on.is_empty() => is_unfinished(chain.id),
             (None, None) => chain.validators.keys() == self.validators,
             (None, Some(local)) => local.unfinished() == Some(chain.id),
         };
@@ -184,9 +248,13 @@ impl AddArguments {
     }
 }
 
-async fn wait_until_active(client: &Client, local: &LocalCluster, id: ChainId) -> Result<()> {
+async fn wait_until_active(
+    client: &Client,
+    local: Option<&LocalCluster>,
+    id: ChainId,
+) -> Result<()> {
     watch(async || {
-        local.check_nodes(id)?;
+        local.map(|local| local.check_nodes(id)).transpose()?;
         let shape = read(client).await?.value;
         let joining = shape.joining.iter().find(|joining| joining.chain == id);
         Ok(joining.map(|joining| progress::of_joining(&shape, joining).to_string()))
@@ -214,6 +282,7 @@ pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
     if let Some(local) = LocalCluster::open(root)? {
         local.remove_nodes(id)?;
     }
+    tidy_topology(client, root).await?;
     tell(&format!("Chain {id} is cancelled. It never had money, and its nodes are not needed."));
     Ok(())
 }

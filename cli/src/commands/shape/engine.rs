@@ -17,6 +17,7 @@ use crate::commands::rules::explain;
 use crate::confirm::confirm_signing;
 use crate::directory::Kind;
 use crate::exit::tell;
+use crate::machines::listing::Listing;
 use crate::output::{Format, Rows, print};
 
 #[derive(Debug, Args)]
@@ -89,13 +90,18 @@ impl EngineArguments {
             }
             (EngineStage::Raft, EngineKind::Bft) => {
                 let effect = plan_switch(client, &now, version).await?;
-                if !topology(root)?.uses_bft {
+                let listing = Listing::if_published(client, root).await?;
+                if listing.is_none() && !topology(root)?.uses_bft {
                     // All nodes of a local cluster have one owner, and released programs may share its file.
                     ensure!(Kind::of(Layout::of_whole(root).root()) == Kind::Local, DECLARE_BFT);
                     tell(&format!("warning: {DECLARE_BFT}"));
                 }
                 confirm_signing(&effect, "order", self.yes || self.dry_run)?;
                 if !self.dry_run {
+                    if let Some(mut listing) = listing {
+                        listing.uses_bft = true;
+                        listing.commit(&listing.present().await?).await?;
+                    }
                     order_validators(client, root, chain, order).await?;
                 }
             }

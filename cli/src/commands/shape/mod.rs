@@ -8,7 +8,7 @@ mod drains;
 mod engine;
 pub mod moves;
 mod operations;
-mod orders;
+pub mod orders;
 mod placement;
 mod stuck;
 mod validators;

@@ -40,15 +40,15 @@ pub struct Options {
     pub no_wait: bool,
 }
 
-/// Why a command cannot start nodes. `instead` names its option for keys.
-pub fn not_started_here(root: &Path, instead: &str) -> String {
+/// Why a command cannot start nodes. `listed` names its option for running nodes, `instead` that for keys.
+pub fn not_started_here(root: &Path, listed: &str, instead: &str) -> String {
     match Kind::of(root) {
         Kind::Local => {
             format!("`cluster up` does not run this cluster now: start it, or {instead}")
         }
         _ => format!(
-            "this command starts no nodes on other machines: run `deploy init NAME --address ADDRESS \
-             --for-chain CHAIN` on each new one, and {instead}"
+            "this command starts no nodes on other machines: {listed}. Or run `deploy init NAME --address \
+             ADDRESS --for-chain CHAIN` on each new one, and {instead}"
         ),
     }
 }
@@ -122,7 +122,7 @@ pub async fn order_validators(
     recorded(with_consent(client, root, action, attempt).await?)
 }
 
-fn recorded(result: Result<(), OperationError>) -> Result<()> {
+pub fn recorded(result: Result<(), OperationError>) -> Result<()> {
     result.map_err(|error| match error {
         OperationError::NoOutcome(ItemError::Unanswered {
             may_have_executed: true, last, ..

@@ -19,6 +19,8 @@ use super::orders::{CHAIN_WAIT, check_rules, not_started_here, order_validators,
 use crate::cluster::grow::LocalCluster;
 use crate::directory::Kind;
 use crate::exit::tell;
+use crate::machines::listing::{Listing, tidy_topology};
+use crate::machines::moves;
 use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
@@ -68,7 +70,7 @@ pub struct NewArguments {
     /// The new validator's number. With it or `--key`, a repeated command never adds a second one.
     #[arg(long)]
     number: Option<u16>,
-    /// On a local cluster: the node that hosts it beside its other chains. That node restarts.
+    /// The node or the machine that hosts it beside its other chains. On a local cluster, that node restarts.
     #[arg(long, value_name = "NAME", conflicts_with = "key")]
     node: Option<String>,
 }
@@ -112,13 +114,7 @@ pub async fn run(
     };
     let chain = options.chain;
     let now = validators(client, chain).await?.validators;
-    match tokio::time::timeout(CHAIN_WAIT, check_rules(client)).await {
-        Ok(checked) => checked?,
-        // If that chain has older rules, its channel only waits for `rules upgrade`.
-        Err(_) => {
-            tell("Another chain does not answer. The change is not over until that one is back.")
-        }
-    }
+    check_rules_that_answer(client).await?;
     let local = LocalCluster::open(root)?;
     let number = new.as_ref().map(|new| new.number(&now, leaving)).transpose()?.flatten();
     let engine = client.admin().engine(chain).await?;
@@ -128,9 +124,14 @@ pub async fn run(
             "That validator has left already, so this command adds none. `validator add` adds one.",
         );
     }
-    let joining = new.zip(number);
-    if let Some((NewArguments { key: None, node, .. }, validator)) = &joining {
-        let remote = || not_started_here(root, "give the new key by --key");
+    let (mut joining, mut listing) = (new.zip(number), None);
+    if let Some((new @ NewArguments { node: Some(_), .. }, number)) =
+        joining.as_mut().filter(|_| local.is_none())
+    {
+        listing = Some(new.ask_node(client, root, (chain, *number), options.dry_run).await?);
+    } else if let Some((NewArguments { key: None, node, .. }, validator)) = &joining {
+        let remote =
+            || not_started_here(root, "name a running one by --node", "give the new key by --key");
         let (local, place) =
             (local.as_ref().with_context(remote)?, ReplicaPlace { chain, validator: *validator });
         node.as_ref().map(|name| local.check_host(name, place)).transpose()?;
@@ -151,15 +152,49 @@ pub async fn run(
         order_validators(client, root, chain, ValidatorOrder::Change(change)).await?;
     }
     if let Some((new, validator)) = joining.filter(|it| !now.is_member(it.1)) {
-        new.start(client, root, local.as_ref(), ReplicaPlace { chain, validator }).await?;
+        match &mut listing {
+            Some(listing) => listing.commit(&listing.present().await?).await?,
+            None => {
+                new.start(client, root, local.as_ref(), ReplicaPlace { chain, validator }).await?
+            }
+        }
     }
     if !options.no_wait {
-        finish(client, local, chain, change).await?;
+        finish(client, root, local, chain, change).await?;
     }
     list(client, chain, format).await
 }
 
+async fn check_rules_that_answer(client: &Client) -> Result<()> {
+    match tokio::time::timeout(CHAIN_WAIT, check_rules(client)).await {
+        Ok(checked) => checked?,
+        // If that chain has older rules, its channel only waits for `rules upgrade`.
+        Err(_) => {
+            tell("Another chain does not answer. The change is not over until that one is back.")
+        }
+    }
+    Ok(())
+}
+
 impl NewArguments {
+    /// For a node of the ledger's topology: takes the key that it offers.
+    async fn ask_node<'a>(
+        &mut self,
+        client: &'a Client,
+        root: &'a Path,
+        (chain, number): (ChainId, u16),
+        dry_run: bool,
+    ) -> Result<Listing<'a>> {
+        let mut listing = Listing::read(client, root).await?;
+        let (present, name) = (listing.present().await?, self.node.as_deref().unwrap_or_default());
+        let node = moves::node_for(&listing, &present, name, (chain, number))?;
+        if listing.proof.is_none() && !dry_run {
+            listing.commit(&present).await?;
+        }
+        self.key = Some(moves::key_of(&listing, &node, chain, number).await?);
+        Ok(listing)
+    }
+
     async fn start(
         &self,
         client: &Client,
@@ -225,6 +260,7 @@ impl NewArguments {
 
 async fn finish(
     client: &Client,
+    root: &Path,
     local: Option<LocalCluster>,
     chain: ChainId,
     change: ValidatorChange,
@@ -240,6 +276,7 @@ async fn finish(
     .await?;
     let now = client.admin().validators(chain).await?.value.validators;
     local.map(|local| local.remove_validators_that_left(chain, &now)).transpose()?;
+    let is_listed = tidy_topology(client, root).await?;
     let is_done = joining.is_none_or(|number| now.is_member(number))
         && change.remove.is_none_or(|number| !now.is_member(number));
     ensure!(is_done, "the change was aborted");
@@ -247,10 +284,13 @@ async fn finish(
         tell(&format!("Validator {number} of chain {chain} votes."));
     }
     if let Some(number) = change.remove {
-        tell(&format!(
-            "Validator {number} has left chain {chain}, and every chain knows. It is safe to switch \
-             it off. Destroy its key."
-        ));
+        let next = match is_listed {
+            true => {
+                "Its node stops it. Keep the seed files of a machine that stays in the cluster."
+            }
+            false => "It is safe to switch it off. Destroy its key.",
+        };
+        tell(&format!("Validator {number} has left chain {chain}, and every chain knows. {next}"));
     }
     Ok(())
 }
@@ -263,6 +303,7 @@ async fn abort(client: &Client, root: &Path, chain: ChainId, format: Format) -> 
     order_validators(client, root, chain, ValidatorOrder::Abort(number)).await?;
     let now = client.admin().validators(chain).await?.value.validators;
     LocalCluster::open(root)?.map(|it| it.remove_validators_that_left(chain, &now)).transpose()?;
+    tidy_topology(client, root).await?;
     list(client, chain, format).await
 }
 

@@ -106,6 +106,7 @@ pub fn action() -> impl Strategy<Value = Action> {
         set_float.prop_map(Action::SetFloat),
         registry_change().prop_map(Action::Register),
         record_action(),
+        Just(crate::sample::topology_change()),
         prop::sample::select(crate::sample::compliance_actions()),
     ]
 }

@@ -158,6 +158,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::AddDocument(_) => "action add document",
         Action::ChangeClearing(_) => "action change clearing",
         Action::Clear(_) => "action clear",
+        Action::ChangeTopology(_) => "action change topology",
         Action::AnswerDocument(_) => "action answer document",
         Action::ChangeSigners(_) => "action change signers",
         Action::ChangeShape(_) => "action change shape",

@@ -26,6 +26,7 @@ use tributary_chain::signers::{KeyReset, KeySignature, Signers, SignersChange, S
 use tributary_chain::succession::{
     ChangeValidators, NewValidator, ValidatorChange, ValidatorOrder,
 };
+use tributary_chain::topology::{ListedProcess, ListedReplica, ProcessKind, TopologyChange};
 use tributary_chain::trust::{Assignment, Auditor, CaCertificate};
 use tributary_chain::{
     AccountStatus, Action, Batch, Counters, Message, Operation, Statement, StatementRow,
@@ -133,7 +134,44 @@ pub fn actions() -> Vec<Action> {
         Action::ChangeSigners(Box::new(signers_order())),
         new_token(),
         cover(),
+        topology_change(),
     ]
+}
+
+pub fn topology_change() -> Action {
+    let (key, address) =
+        (signing_key(1).public(), |text: &str| text.to_owned().try_into().unwrap());
+    let node = ListedProcess {
+        name: "delta-shard".parse().unwrap(),
+        kind: ProcessKind::ShardNode,
+        address: Some(address("delta.example:7001")),
+        http: address("10.0.0.4:8001"),
+        institution: None,
+        batch_key: None,
+        replicas: vec![ListedReplica {
+            chain: tributary_types::ChainId::new(2),
+            validator: 3,
+            key,
+            is_new: true,
+        }],
+    };
+    let institution = Some(InstitutionId::new(7));
+    let router = ListedProcess {
+        kind: ProcessKind::Router,
+        institution,
+        batch_key: Some(key),
+        replicas: Vec::new(),
+        ..node.clone()
+    };
+    let (put, remove_processes) = (vec![node, router], vec!["bravo-hf".parse().unwrap()]);
+    let remove_replicas = vec![(tributary_types::ChainId::new(2), 1)];
+    Action::ChangeTopology(Box::new(TopologyChange {
+        member: institution,
+        uses_bft: true,
+        remove_processes,
+        remove_replicas,
+        put,
+    }))
 }
 
 pub const DOCUMENT: DocumentFingerprint = DocumentFingerprint::from_bytes([0xd0; 32]);

@@ -13,7 +13,8 @@ pub(crate) mod operations;
 pub(crate) mod rules;
 pub(crate) mod shape;
 pub(crate) mod signers;
-pub(crate) mod validators;
+pub(crate) mod topology;
+mod validators;
 
 use crate::Client;
 

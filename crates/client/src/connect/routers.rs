@@ -2,6 +2,7 @@
 //! one takes its place.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -11,10 +12,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_transport::messages::RouterLinks;
 use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
-use tributary_types::millis;
+use tributary_types::{InstitutionId, millis};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{RefusalCause, decode, encode, released};
 
+use crate::connect::named_router::{NamedRouter, NamedRouterError};
 use crate::connect::old_router::{self, RouterAge};
 use crate::connect::settings::ClientConfig;
 use crate::errors::{AskError, ConnectError};
@@ -34,23 +36,64 @@ pub(crate) enum Attempt {
 
 pub(crate) struct Routers {
     endpoint: Endpoint,
-    all: Vec<Router>,
-    /// Index of the router in use.
+    expected: Expected,
+    /// `None` for an auditor, and for a reader of an observer.
+    institution: Option<InstitutionId>,
+    /// So many routers are those of the configuration. They come first, and always stay.
+    configured: usize,
+    known: watch::Sender<Arc<KnownRouters>>,
+    /// Index of the router in use, modulo their number.
     current: AtomicUsize,
+}
+
+pub(crate) struct KnownRouters {
+    all: Vec<Arc<Router>>,
     /// The same links. Messages have an order of their own, so that their failures do not move payments.
     pub(crate) for_messages: RouterLinks,
-    /// They end when this is dropped.
-    _lookups: JoinSet<()>,
+}
+
+impl KnownRouters {
+    fn new(all: Vec<Arc<Router>>) -> Arc<Self> {
+        let for_messages = RouterLinks::new(all.iter().map(|it| it.link.clone()).collect());
+        Arc::new(Self { all, for_messages })
+    }
+
+    /// Each with its address as it was written.
+    pub(crate) fn links(&self) -> impl Iterator<Item = (&str, &PeerLink)> {
+        self.all.iter().map(|router| (router.address.as_str(), &router.link))
+    }
 }
 
 struct Router {
+    address: String,
     link: PeerLink,
     age: RouterAge,
     /// Why its host name has no address.
     lookup_failure: Option<watch::Receiver<Option<String>>>,
+    /// It ends when this is dropped.
+    _lookup: JoinSet<()>,
 }
 
 impl Router {
+    fn at(address: SocketAddr, endpoint: &Endpoint, expected: &Expected) -> Arc<Self> {
+        Arc::new(Self {
+            address: address.to_string(),
+            link: endpoint.connect(address, expected.clone()),
+            age: RouterAge::default(),
+            lookup_failure: None,
+            _lookup: JoinSet::new(),
+        })
+    }
+
+    fn named(named: &NamedRouter, endpoint: &Endpoint, expected: &Expected) -> Arc<Self> {
+        // A link waits while its port is 0.
+        let link = endpoint.connect(([0; 4], 0).into(), expected.clone());
+        let (mut lookup, (failure, failed)) = (JoinSet::new(), watch::channel(None));
+        lookup.spawn(named.clone().follow(link.clone(), failure));
+        let (address, age) = (named.to_string(), RouterAge::default());
+        Arc::new(Self { address, link, age, lookup_failure: Some(failed), _lookup: lookup })
+    }
+
     /// Why there is no connection, if more is known than that.
     fn obstacle(&self) -> Option<String> {
         let failure = self.lookup_failure.as_ref().filter(|_| !self.link.is_connected());
@@ -70,29 +113,63 @@ impl Routers {
             .map_err(|error| ConnectError::Endpoint(error.to_string()))?
             .with_typed_errors();
         // The router of another institution would refuse these payments, and could lie about them.
-        let router = match (&config.observer, credentials.identity().role.router()) {
+        let expected = match (&config.observer, credentials.identity().role.router()) {
             (Some(observer), _) => Expected::named(RoleKind::Auditor, observer),
             (None, Some(Role::Router(institution))) => Expected::router_of(institution),
             _ => Expected::named(RoleKind::Auditor, &credentials.identity().name),
         };
-        let connect = |address: SocketAddr| endpoint.connect(address, router.clone());
-        let (mut all, mut lookups) = (Vec::new(), JoinSet::new());
-        for address in &config.routers {
-            let link = connect(*address);
-            all.push(Router { link, age: RouterAge::default(), lookup_failure: None });
-        }
-        for named in &config.named_routers {
-            // A link waits while its port is 0.
-            let (link, (failure, failed)) = (connect(([0; 4], 0).into()), watch::channel(None));
-            lookups.spawn(named.clone().follow(link.clone(), failure));
-            all.push(Router { link, age: RouterAge::default(), lookup_failure: Some(failed) });
-        }
-        let for_messages = RouterLinks::new(all.iter().map(|it| it.link.clone()).collect());
-        Ok(Self { endpoint, all, for_messages, current: AtomicUsize::new(0), _lookups: lookups })
+        let by_ip = config.routers.iter().map(|it| Router::at(*it, &endpoint, &expected));
+        let by_name = config.named_routers.iter().map(|it| Router::named(it, &endpoint, &expected));
+        let known = watch::Sender::new(KnownRouters::new(by_ip.chain(by_name).collect()));
+        let (configured, current) = (config.router_count(), AtomicUsize::new(0));
+        let institution = config.institution_of_routers();
+        Ok(Self { endpoint, expected, institution, configured, known, current })
     }
 
-    pub(crate) const fn count(&self) -> usize {
-        self.all.len()
+    /// Replaces the routers beside the configured ones. Those that stay keep their connections.
+    pub(crate) fn set_further(&self, addresses: &[String]) -> Result<(), NamedRouterError> {
+        let (before, (_, used)) = (self.known(), self.in_use());
+        let mut all = before.all[..self.configured].to_vec();
+        for address in addresses {
+            let is_it = |it: &&Arc<Router>| it.address.eq_ignore_ascii_case(address);
+            if all.iter().any(|it| is_it(&it)) {
+                continue;
+            }
+            all.push(match (before.all.iter().find(is_it), address.parse()) {
+                (Some(known), _) => Arc::clone(known),
+                (None, Ok(ip)) => Router::at(ip, &self.endpoint, &self.expected),
+                (None, Err(_)) => Router::named(&address.parse()?, &self.endpoint, &self.expected),
+            });
+        }
+        if !all.iter().map(|it| &it.address).eq(before.all.iter().map(|it| &it.address)) {
+            let place = all.iter().position(|it| Arc::ptr_eq(it, &used));
+            self.known.send_replace(KnownRouters::new(all));
+            self.current.store(place.unwrap_or_default(), Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn known(&self) -> Arc<KnownRouters> {
+        Arc::clone(&self.known.borrow())
+    }
+
+    /// Notifies of every later change of [`Routers::known`].
+    pub(crate) fn watch(&self) -> watch::Receiver<Arc<KnownRouters>> {
+        self.known.subscribe()
+    }
+
+    /// The institution whose routers these are.
+    pub(crate) const fn institution(&self) -> Option<InstitutionId> {
+        self.institution
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.known.borrow().all.len()
+    }
+
+    fn in_use(&self) -> (usize, Arc<Router>) {
+        let (used, known) = (self.current.load(Ordering::Relaxed), self.known.borrow());
+        (used, Arc::clone(&known.all[used % known.all.len()]))
     }
 
     pub(crate) const fn endpoint(&self) -> &Endpoint {
@@ -102,8 +179,7 @@ impl Routers {
     /// Sends an encoded [`RouterRequest`] once, to the router in use. If the attempt fails, or an
     /// outcome is unknown, the client uses the next router from then on.
     pub(crate) async fn ask(&self, request: Bytes, deadline: Instant) -> Attempt {
-        let used = self.current.load(Ordering::Relaxed);
-        let router = &self.all[used];
+        let (used, router) = self.in_use();
         let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
         let reply = timeout_at(limit, router.age.request(&router.link, request)).await;
         let attempt = match reply {
@@ -123,7 +199,7 @@ impl Routers {
                 Attempt::Lost(router.obstacle().unwrap_or_else(|| "no answer in time".into()))
             }
         };
-        let next = (used + 1) % self.all.len();
+        let next = used.wrapping_add(1);
         // This fails if a concurrent attempt has already changed the router.
         _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
         attempt
@@ -131,7 +207,7 @@ impl Routers {
 
     /// Whether the router in use is known to be from before version 8 of the rules.
     pub(crate) async fn is_old(&self, deadline: Instant) -> bool {
-        let router = &self.all[self.current.load(Ordering::Relaxed)];
+        let (_, router) = self.in_use();
         // Every router refuses the probe. Only the way in which it does so counts.
         drop(self.ask(old_router::probe(), deadline).await);
         router.age.is_old()
@@ -170,7 +246,8 @@ impl Routers {
                 Attempt::Reply(reply) => return Ok(reply),
                 Attempt::NotSent(reason) | Attempt::Lost(reason) => (reason, 0),
             };
-            let revoked: Option<Vec<_>> = self.all.iter().map(|it| it.link.revoked()).collect();
+            let revoked: Option<Vec<_>> =
+                self.known().all.iter().map(|it| it.link.revoked()).collect();
             if let Some(reason) = revoked.and_then(|mut reasons| reasons.pop()) {
                 return Err(AskError::Denied(reason));
             }

@@ -22,7 +22,7 @@ use thiserror::Error;
 use tributary_keys::{KeyError, KeySource, KeyUri, is_uri};
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::PlacementRule;
-use tributary_transport::Credentials;
+use tributary_transport::{Credentials, Role};
 use tributary_types::{InstitutionId, SigningKey};
 
 use crate::connect::access::Access;
@@ -137,6 +137,15 @@ impl ClientConfig {
     #[must_use]
     pub const fn router_count(&self) -> usize {
         self.routers.len() + self.named_routers.len()
+    }
+
+    /// The institution whose routers serve this certificate. `None` for an auditor, and with `observer`.
+    #[must_use]
+    pub fn institution_of_routers(&self) -> Option<InstitutionId> {
+        match self.credentials.identity().role.router() {
+            Some(Role::Router(institution)) if self.observer.is_none() => Some(institution),
+            _ => None,
+        }
     }
 }
 

@@ -78,8 +78,8 @@ impl Messages<'_> {
         check_body(&message.body)?;
         let deadline = Instant::now() + self.client.deadline().min(WAIT_MAX);
         let request = |wait_ms| MessageRequest::Send { message: message.clone(), wait_ms };
-        let routers = &self.client.routers().for_messages;
-        let (signature, reply) = routers.pass_on(request, deadline).await?;
+        let routers = self.client.routers().known();
+        let (signature, reply) = routers.for_messages.pass_on(request, deadline).await?;
         Ok(RepliedMessage { message: SignedMessage { message, signature }, reply })
     }
 

@@ -1,5 +1,6 @@
 //! Fetches messages from every router of the institution, and returns each reply to the router that waits for it.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -74,27 +75,42 @@ impl Subscription {
             places: FairLimit::new(QUEUED_MAX),
         });
         let (sender, queue) = mpsc::unbounded_channel();
-        let fetcher = |router: &PeerLink| Fetcher {
+        let topics = topics.to_vec();
+        let fetcher = move |router: &PeerLink| Fetcher {
             router: router.clone(),
             subscriber: rand::random(),
-            topics: topics.to_vec(),
+            topics: topics.clone(),
             queue: sender.clone(),
             shared: Arc::clone(&shared),
         };
         // Each goes on at once. A router forgets a subscriber that waits for a silent one meanwhile.
-        let (mut fetchers, mut first) = (JoinSet::new(), Vec::new());
-        for fetcher in client.routers().for_messages.all().iter().map(fetcher) {
-            let (tell, told) = oneshot::channel();
+        let (mut fetchers, mut first) = (BTreeMap::new(), Vec::new());
+        let mut routers = client.routers().watch();
+        let known = Arc::clone(&routers.borrow_and_update());
+        for (address, link) in known.links() {
+            let (fetcher, (tell, told)) = (fetcher(link), oneshot::channel());
             first.push(async { told.await.unwrap_or(Err(Miss::Lost)) });
-            fetchers.spawn(async move {
+            fetchers.entry(address.to_owned()).or_insert_with(JoinSet::new).spawn(async move {
                 // If the caller has left, this task is about to be ended.
                 drop(tell.send(fetcher.fetch(false).await));
                 fetcher.run().await;
             });
         }
+        let mut following = JoinSet::new();
+        following.spawn(async move {
+            while routers.changed().await.is_ok() {
+                let known = Arc::clone(&routers.borrow_and_update());
+                fetchers.retain(|address, _| known.links().any(|(it, _)| it == address));
+                for (address, link) in known.links() {
+                    fetchers
+                        .entry(address.to_owned())
+                        .or_insert_with(|| JoinSet::from_iter([fetcher(link).run()]));
+                }
+            }
+        });
         let first = join_all(first).await.into_iter().reduce(Result::or);
         first.unwrap_or(Err(Miss::Lost)).map_err(not_taken)?;
-        Ok(Self { queue, _fetchers: fetchers })
+        Ok(Self { queue, _fetchers: following })
     }
 
     /// Waits for the next message whose sender still waits. It is safe to cancel.

@@ -162,7 +162,7 @@ impl Client {
                 _ => 0,
             };
             match record_attempt(&mut items, &round, attempt) {
-                _ if !self.retries() || unsigned == self.routers().count() => return finish(items),
+                _ if !self.retries() || unsigned >= self.routers().count() => return finish(items),
                 Some(wait_ms) => backoff.wait(wait_ms, deadline).await,
                 None => backoff.reset(),
             }

@@ -85,6 +85,7 @@ fn parts(value: &mut AnswerValue) -> Option<Parts<'_>> {
         }
         AnswerValue::RoutesProof(Some(it)) => of_routes(it),
         AnswerValue::ShapeProof(Some(it)) => of_routes(&mut it.routes),
+        AnswerValue::TopologyProof(Some(it)) => of_routes(&mut it.shape.routes),
         AnswerValue::BlockProof(Some(it)) => of_block(it),
         AnswerValue::RecordProof(Some(it)) => of_block(&mut it.block),
         AnswerValue::DocumentProof(Some(it)) => of_block(&mut it.block),

@@ -19,6 +19,7 @@ use tributary_service::observe::Observer;
 use tributary_service::shutdown::{stop_signal, survive_hangups};
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, runtime, telemetry, wall_clock};
+use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{Credentials, Endpoint, Outage, Renewal};
 use tributary_types::{BlockHeight, ChainId, TimeMs};
 
@@ -195,6 +196,7 @@ impl Follower {
         let (mut told, mut last_full_run) = (JoinSet::new(), self.started);
         loop {
             let mut nodes = Nodes::new(&self.genesis, &topology, endpoint.clone());
+            let mut poll = TopologyPoll::new(nodes.links());
             let changed = loop {
                 let began = Instant::now();
                 let may_be_idle = began - last_full_run < IDLE_RUN_INTERVAL;
@@ -208,6 +210,10 @@ impl Follower {
                 }
                 self.note_run(result.map(|(manifest, _)| manifest), began, &outage);
                 sleep_until((began + RUN_INTERVAL).into()).await;
+                let known = (&self.genesis, file.version());
+                if let Some(proof) = poll.poll(nodes.links(), topology.sources(), known) {
+                    file.offer(&proof, &self.genesis);
+                }
                 if let Some(changed) = file.changed_with_nodes() {
                     break changed;
                 }

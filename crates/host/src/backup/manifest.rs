@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tributary_chain::epoch::{Cut, Restore, ShortId};
 use tributary_chain::{Certificate, Header};
+use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{Genesis, ShapeProof};
 use tributary_objects::Location;
 use tributary_types::{ChainId, Encode as _, Hash};
@@ -30,6 +31,9 @@ pub struct Manifest {
     pub tips: BTreeMap<ChainId, Tip>,
     /// Proves the added chains.
     pub(super) shape: Option<ShapeProof>,
+    /// The ledger's topology when the run began. It tells a restore which chains each node has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) topology: Option<TopologyProof>,
     /// The content of a node's file of revoked certificates.
     pub(super) revocations: Vec<u8>,
     /// Counts the manifests of format 2.

@@ -187,9 +187,16 @@ mod tests {
         fn new(file_bytes: usize) -> Self {
             let folder = tempfile::tempdir().unwrap();
             let backup = open(folder.path(), &"1".repeat(64)).unwrap();
-            let (tips, shape, revocations, generation, files) = Default::default();
-            let manifest =
-                Manifest { cluster: Hash::ZERO, tips, shape, revocations, generation, files };
+            let (tips, shape, topology, revocations, generation, files) = Default::default();
+            let manifest = Manifest {
+                cluster: Hash::ZERO,
+                tips,
+                shape,
+                topology,
+                revocations,
+                generation,
+                files,
+            };
             Self { backup, manifest, file_bytes, _folder: folder }
         }
 

@@ -11,8 +11,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tributary_chain::epoch::Epochs;
 use tributary_chain::succession::Succession;
 use tributary_ledger::proof::BlockProof;
+use tributary_ledger::proof::{ProofVersion, TopologyProof};
 use tributary_ledger::{EpochsView, Genesis, ShapeProof};
 use tributary_service::Topology;
+use tributary_transport::topology;
 use tributary_transport::witnesses::confirm_unless_raft;
 use tributary_transport::{Endpoint, NodeLinks, PeerLink, RequestError};
 use tributary_types::{BlockHeight, ChainId, Hash};
@@ -55,6 +57,10 @@ impl<'a> Nodes<'a> {
         Self { genesis, topology, links: NodeLinks::new(endpoint), turns: BTreeMap::new() }
     }
 
+    pub const fn links(&mut self) -> &mut NodeLinks {
+        &mut self.links
+    }
+
     pub async fn head(&mut self, genesis: &Genesis, chain: ChainId) -> Result<Head, BackupError> {
         let accept = |answer: Answer| {
             let AnswerValue::Validators(view) = answer.value else { return Err(WRONG_KIND.into()) };
@@ -77,6 +83,13 @@ impl<'a> Nodes<'a> {
             proof.routes.certificate.successions = head.successions;
         }
         Ok(proof)
+    }
+
+    /// The newest valid proof of the ledger's topology that the HF chain's nodes have, if it is newer.
+    pub async fn topology_after(&mut self, known: Option<ProofVersion>) -> Option<TopologyProof> {
+        let hosts = self.topology.nodes_of(self.genesis.hf_chain()).into_iter();
+        let links = hosts.map(|(_, node)| self.links.to(&node.name, node.address)).collect();
+        topology::newest(links, self.genesis, known).await.proof
     }
 
     /// A signed header at this height or soon after. The caller verifies it.

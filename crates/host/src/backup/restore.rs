@@ -4,18 +4,20 @@
 //! snapshot. In that state the chain waits for its [epoch](crate::epoch). The data are built beside
 //! their place, and moved there once the whole backup is verified.
 
-use std::fs;
 use std::path::Path;
+use std::{fs, io};
 
 use tributary_files::PUBLIC_MODE;
 use tributary_ledger::Genesis;
 use tributary_replica::store::StorageFault;
 use tributary_service::data_dir::{self, DataDirError, Origin};
+use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::trust::Anchor;
 
 use super::new_data::{DataOwner, NewData};
 use super::replay::replay;
 use super::{Backup, BackupError, Manifest, Report, Start, at};
+use crate::cluster::chains_of;
 use crate::config::NodeConfig;
 use crate::observer::from_backup::{self, Draft};
 use crate::packs::PackSettings;
@@ -57,14 +59,16 @@ pub fn restore_from(
         }
     }
     let storages = nodes.iter().map(begin_node).collect::<Result<Vec<_>, _>>()?;
+    let ledger = manifest.topology.as_ref().map(|proof| &proof.topology);
     let new_data = |(node, storage): (&NodeConfig, &Storage)| NewData {
         database: storage.database.clone(),
         packs: node.packs.clone(),
-        owner: DataOwner::Node(node.replicas.iter().map(|replica| replica.chain).collect()),
+        owner: DataOwner::Node(chains_of(node, ledger).into_iter().collect()),
     };
     let mut drafts: Vec<_> = nodes.iter().zip(&storages).map(new_data).collect();
     let (report, anchor) = replay(backup, manifest, genesis, start, Some(&mut drafts))?;
     nodes.iter().try_for_each(|node| restore_anchor(node, anchor))?;
+    nodes.iter().try_for_each(|node| restore_topology(node, &report.manifest, genesis))?;
     drop((drafts, storages));
     nodes.iter().try_for_each(|node| finish_node(&node.data_dir, &report.manifest))?;
     Ok(report)
@@ -105,6 +109,18 @@ fn restore_anchor(node: &NodeConfig, anchor: Option<Anchor>) -> Result<(), Backu
         None if path.exists() => fs::remove_file(&path).map_err(at(&path)),
         None => Ok(()),
     }
+}
+
+/// The machine's own proof may be older than the backup's, or have validators that the backup lacks.
+fn restore_topology(
+    node: &NodeConfig,
+    manifest: &Manifest,
+    genesis: &Genesis,
+) -> Result<(), BackupError> {
+    let stored = StoredTopology::of(&node.topology);
+    let store =
+        |()| manifest.topology.iter().try_for_each(|proof| stored.store_beside(proof, genesis));
+    stored.remove().and_then(store).map_err(io::Error::other).map_err(at(&node.topology))
 }
 
 fn begin_node(config: &NodeConfig) -> Result<Storage, BackupError> {

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::epoch::Epochs;
 use tributary_chain::{Body, Certificate, Header};
+use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
 use tributary_transport::{Credentials, Endpoint, Trust};
@@ -88,9 +89,11 @@ pub(super) async fn extend(
     let written = &RefCell::default();
     let mut run =
         Run { backup, nodes, generation, files, written, genesis, rules, epochs, tips, goals };
+    let known = before.as_ref().and_then(|it| it.topology.clone());
+    let newer = run.nodes.topology_after(known.as_ref().map(TopologyProof::version)).await;
     let shape = run.set_goals().await?;
-    if let Some(same) =
-        before.filter(|it| run.goals.is_empty() && it.revocations == trust.to_file())
+    if let Some(same) = before
+        .filter(|it| run.goals.is_empty() && newer.is_none() && it.revocations == trust.to_file())
     {
         return Ok(same);
     }
@@ -105,8 +108,8 @@ pub(super) async fn extend(
     for (chain, files) in &mut files {
         files.swept_through = files.swept_through.max(swept.get(chain).copied().unwrap_or(0));
     }
-    let revocations = trust.to_file();
-    let manifest = Manifest { cluster, tips, shape, revocations, generation, files };
+    let (revocations, topology) = (trust.to_file(), newer.or(known));
+    let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files };
     backup.put_manifest(&manifest)?;
     Ok(manifest)
 }

@@ -195,6 +195,14 @@ impl ChainMetrics {
     }
 }
 
+/// The alert takes the lowest age of all replicas, so that of a stopped one must not count.
+impl Drop for ChannelMetrics {
+    fn drop(&mut self) {
+        self.age.set(f64::NAN);
+        self.unacknowledged.set(0.0);
+    }
+}
+
 impl ChannelMetrics {
     fn new(labels: &[(&'static str, String); 2], acknowledged: u64) -> Self {
         Self {

@@ -29,6 +29,7 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     check_home(ledger, read)?;
     let found = match read {
         StateRead::ShapeProof => Found::ShapeProof(capture(ledger, ledger.prove_shape())),
+        StateRead::TopologyProof => Found::TopologyProof(capture(ledger, ledger.prove_topology())),
         StateRead::State(Query::Key(_) | Query::Keys(_) | Query::Refunded(..))
             if ledger.has_missing_sealed() =>
         {
@@ -119,6 +120,7 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         | StateRead::Records { .. }
         | StateRead::RecordProof { .. }
         | StateRead::RoutesProof
+        | StateRead::TopologyProof
         | StateRead::ShapeProof => Chains::Asked,
     };
     let account = match chains {
@@ -213,6 +215,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveAccount(_)
         | Query::ProvePayment(_)
         | Query::ProveShape
+        | Query::ProveTopology
         | Query::Records { .. }
         | Query::Clearing(_)
         | Query::Compliance(_)

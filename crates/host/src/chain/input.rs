@@ -18,6 +18,7 @@ use tributary_ledger::clearing::ClearingQuery;
 use tributary_ledger::compliance::ComplianceQuery;
 use tributary_ledger::proof::{
     ClearingProofParts, RecordProofParts, RoutesProofParts, ShapeProofParts, StateProofParts,
+    TopologyProofParts,
 };
 use tributary_ledger::sealed::{self, SealedInfo, SealedPage, Search};
 use tributary_ledger::{KeptKey, RefundedPayment};
@@ -172,6 +173,8 @@ pub enum StateRead {
     RoutesProof,
     /// The same for the added chains.
     ShapeProof,
+    /// The same for the topology.
+    TopologyProof,
     /// A page of the records that `reader` may read.
     Records { reader: Reader, before: Option<u32>, limit: u32 },
     /// The proof of a record, if `reader` may read it.
@@ -214,6 +217,7 @@ pub enum Found {
     /// `None` on a user chain.
     RoutesProof(Option<Box<ProofCapture<RoutesProofParts>>>),
     ShapeProof(Option<Box<ProofCapture<ShapeProofParts>>>),
+    TopologyProof(Option<Box<ProofCapture<TopologyProofParts>>>),
     RecordProof(Option<Box<ProofCapture<RecordProofParts>>>),
     ClearingProof(Option<Box<ProofCapture<ClearingProofParts>>>),
 }

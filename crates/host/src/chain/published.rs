@@ -12,7 +12,7 @@ use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::Ledger;
-use tributary_ledger::proof::{TrustProofParts, TrustVersion};
+use tributary_ledger::proof::{ProofVersion, TopologyProofParts, TrustProofParts};
 use tributary_replica::{Health, ReplicaStatus};
 use tributary_service::status::LedgerReport;
 use tributary_types::{ChainId, TimeMs};
@@ -30,7 +30,8 @@ pub struct Published {
     pulse: Mutex<Option<Pulse>>,
     /// In an `Arc`, so that the chain never waits for a reader's copy.
     ledger: Mutex<Option<Arc<LedgerReport>>>,
-    trust: Mutex<Option<(TrustVersion, ProofCapture<TrustProofParts>)>>,
+    pub trust: Captured<TrustProofParts>,
+    pub topology: Captured<TopologyProofParts>,
     committee: Mutex<Option<Arc<Committee>>>,
     engine: Mutex<EngineReport>,
     waiting_inputs: AtomicUsize,
@@ -41,6 +42,41 @@ pub struct Published {
     /// The last reason why the awaited epoch has not begun.
     epoch_obstacle: Mutex<Option<String>>,
     pub quotas: SharedQuotas,
+}
+
+/// What the HF chain proves to all processes, as of its last change.
+#[derive(Debug)]
+pub struct Captured<Parts>(Mutex<Option<(ProofVersion, ProofCapture<Parts>)>>);
+
+impl<Parts> Default for Captured<Parts> {
+    fn default() -> Self {
+        Self(Mutex::new(None))
+    }
+}
+
+impl<Parts: Clone> Captured<Parts> {
+    /// Copies it when it has changed, or other validators sign it.
+    pub fn follow(
+        &self,
+        ledger: &Ledger,
+        version: Option<ProofVersion>,
+        prove: fn(&Ledger) -> Option<Parts>,
+    ) {
+        let (Some(version), header) = (version, ledger.header()) else { return };
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = known.as_ref().map(|(version, it)| (*version, it.header.validator_set));
+        if before != Some((version, header.validator_set)) {
+            let capture = |parts| (version, ProofCapture { header: header.clone(), parts });
+            *known = prove(ledger).map(capture);
+        }
+    }
+
+    /// `None` unless this chain can prove a newer one than `known`.
+    #[must_use]
+    pub fn after(&self, known: Option<ProofVersion>) -> Option<ProofCapture<Parts>> {
+        let own = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        own.as_ref().filter(|(version, _)| Some(*version) > known).map(|(_, it)| it.clone())
+    }
 }
 
 /// The status of a replica at one moment.
@@ -101,27 +137,6 @@ impl Published {
     pub fn ledger(&self) -> Option<LedgerReport> {
         let shared = self.ledger.lock().unwrap_or_else(PoisonError::into_inner).clone();
         shared.map(Arc::unwrap_or_clone)
-    }
-
-    /// Copies the HF chain's trust list when it has changed, or other validators sign it.
-    pub fn capture_trust(&self, ledger: &Ledger) {
-        let (Some(version), header) = (ledger.trust_version(), ledger.header()) else { return };
-        let mut known = self.trust.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = known.as_ref().map(|(version, it)| (*version, it.header.validator_set));
-        if before != Some((version, header.validator_set)) {
-            let capture = |parts| (version, ProofCapture { header: header.clone(), parts });
-            *known = ledger.prove_trust().map(capture);
-        }
-    }
-
-    /// `None` unless this chain can prove a newer list than `known`.
-    #[must_use]
-    pub fn trust_after(
-        &self,
-        known: Option<TrustVersion>,
-    ) -> Option<ProofCapture<TrustProofParts>> {
-        let own = self.trust.lock().unwrap_or_else(PoisonError::into_inner);
-        own.as_ref().filter(|(version, _)| Some(*version) > known).map(|(_, it)| it.clone())
     }
 
     pub fn capture_committee(&self, ledger: &Ledger) {

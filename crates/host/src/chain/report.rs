@@ -4,6 +4,7 @@
 use std::time::Instant;
 
 use tributary_chain::epoch::EpochStart;
+use tributary_ledger::Ledger;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::EngineStatus;
 
@@ -25,7 +26,12 @@ impl ChainDriver {
             self.outputs.published.set_departed(&charter.inactive.departed);
         }
         self.outputs.published.quotas.follow(ledger);
-        self.outputs.published.capture_trust(ledger);
+        self.outputs.published.trust.follow(ledger, ledger.trust_version(), Ledger::prove_trust);
+        self.outputs.published.topology.follow(
+            ledger,
+            ledger.topology_version(),
+            Ledger::prove_topology,
+        );
         self.outputs.published.capture_committee(ledger);
         if let Some(epochs) = ledger.known_epochs()
             && self.outputs.published.set_epochs(epochs)
@@ -109,7 +115,7 @@ impl ChainDriver {
             voting.join(", ")
         );
         if now.has_left(self.validator) {
-            tracing::info!(%chain, "this replica has left: take it out of topology and configuration");
+            tracing::info!(%chain, "this replica has left: take it out of the topology");
         }
     }
 

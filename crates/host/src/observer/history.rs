@@ -211,8 +211,9 @@ impl History {
             threads.others.push(shared.supervisor.thread(&format!("chain-{chain}"), run)?);
         }
         threads.end_marks();
-        let chains = lock(&self.chains).clone();
-        let marking = Background::new(&self.marks, chains.values().map(|it| &it.handle));
+        let chains: Vec<_> =
+            lock(&self.chains).values().map(|it| Arc::new(it.handle.clone())).collect();
+        let marking = Background::new(&self.marks, move || chains.clone());
         let stop = Arc::new(Stop::default());
         let own = Arc::clone(&stop);
         threads.marks = Some((shared.supervisor.thread("marks", move || marking.run(&own))?, stop));

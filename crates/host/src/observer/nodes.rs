@@ -7,8 +7,10 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
+use tributary_ledger::Genesis;
 use tributary_service::Topology;
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
+use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{Endpoint, NodeLinks, PeerLink};
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
@@ -54,9 +56,15 @@ impl Nodes {
         nodes.map(|(_, it)| Node { chain, link: links.to(&it.name, it.address) }).collect()
     }
 
-    pub async fn follow(&self, mut file: TopologyFile) -> Infallible {
+    pub async fn follow(&self, mut file: TopologyFile, genesis: &Genesis) -> Infallible {
+        let mut poll = TopologyPoll::new(&lock(&self.0).0);
         loop {
             sleep(CHECK_INTERVAL).await;
+            let answer = {
+                let (links, topology) = &mut *lock(&self.0);
+                poll.poll(links, topology.sources(), (genesis, file.version()))
+            };
+            answer.iter().for_each(|proof| file.offer(proof, genesis));
             if let Some(changed) = file.changed_with_nodes() {
                 let (links, topology) = &mut *lock(&self.0);
                 links.retain(|name| changed.node(name).is_some());

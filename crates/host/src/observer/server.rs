@@ -60,7 +60,9 @@ impl Server {
             }
             RouterRequest::Clock => RouterReply::Clock(wall_clock()),
             RouterRequest::SentBatch { .. } => RouterReply::SentBatch(None),
-            RouterRequest::KnownRules | RouterRequest::Engines => {
+            RouterRequest::KnownRules
+            | RouterRequest::Engines
+            | RouterRequest::ValidatorKey { .. } => {
                 let reason = "an observer does not speak for validators: ask a router";
                 return Err(RouterError::Refused(reason.to_owned()));
             }

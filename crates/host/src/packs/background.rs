@@ -77,6 +77,7 @@ impl Packs {
             Ok(false)
         });
         let chains: Vec<_> = lock(&self.chains).values().map(Arc::clone).collect();
+        rounds.chains.retain(|chain, _| chains.iter().any(|it| it.rules.chain == *chain));
         chains.iter().fold(false, |has_more, of| {
             let chain = of.rules.chain;
             let (packing, removal) = rounds.chains.entry(chain).or_default();

@@ -49,8 +49,9 @@ impl SealedJobs {
         supervisor.task(&format!("sealed-loads-{chain}"), work(self.loads.subscribe(), load));
         let (pages, _) = shared();
         let prune = move |retained: Vec<Retained>| {
-            let store = pages.store.clone();
-            blocking(move || store.prune(chain, &retained))
+            // With the pages it holds a sender to the chain, so a stopped replica waits for it.
+            let pages = Arc::clone(&pages);
+            blocking(move || pages.store.prune(chain, &retained))
         };
         supervisor.task(&format!("sealed-prunes-{chain}"), work(self.prunes.subscribe(), prune));
     }

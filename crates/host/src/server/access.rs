@@ -10,6 +10,8 @@
 //! | height of a backup | auditor |
 //! | part of a snapshot | node that hosts the chain |
 //! | sealed pages | node that hosts the chain |
+//! | topology | router, relay, node, auditor |
+//! | key for a further validator | router |
 //! | cluster, generation, epochs | node |
 //! | peer frame | node, as the validator that the topology places there |
 
@@ -35,7 +37,7 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             let sentence = format!("batch of institution {signer} from a router of {institution}");
             Err(NodeError::Refused(sentence))
         }
-        (NodeRequest::ConfirmBatch { .. }, Role::Router(_))
+        (NodeRequest::ConfirmBatch { .. } | NodeRequest::ValidatorKey { .. }, Role::Router(_))
         | (
             NodeRequest::Deliver { .. }
             | NodeRequest::DeliverWatched { .. }
@@ -44,6 +46,7 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
         )
         | (
             NodeRequest::Query { .. }
+            | NodeRequest::Topology { .. }
             | NodeRequest::QueryOfChains { merchant: None, .. }
             | NodeRequest::Witness { merchant: None, .. },
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,

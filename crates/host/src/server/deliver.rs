@@ -25,7 +25,8 @@ pub async fn deliver(
         let rule = format!("{found} deliveries, at most {DELIVERIES_PER_REQUEST_MAX}");
         return Err(NodeError::Refused(rule));
     }
-    if genesis.added_chain(chain.chain).is_some() {
+    // The chain may have been added after the node's start.
+    if genesis.chain(chain.chain).is_none() {
         if !is_watched {
             chain.check_leads()?;
         }

@@ -21,7 +21,6 @@ pub mod searches;
 pub mod submit;
 mod writes;
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -30,6 +29,7 @@ use tokio::sync::watch;
 use tributary_decisions::rights::Reader;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
+use tributary_service::topology::ReplicaPlace;
 use tributary_service::{Topology, wall_clock};
 use tributary_transport::{Endpoint, FairLimit, FairPermit, Handler, Identity, Role, Trust};
 use tributary_types::ChainId;
@@ -41,10 +41,12 @@ use tributary_wire::{Canonical, RefusalCause, released};
 
 use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
+use crate::checked::Checked;
 use crate::cluster::Cluster;
-use crate::config::Limits;
 use crate::generation::Generations;
+use crate::hosted::HostedChains;
 use crate::measure;
+use crate::node_keys::NodeKeys;
 use crate::packs::Packs;
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::outgoing::{ChannelCursor, outgoing};
@@ -55,6 +57,7 @@ use crate::server::submit::Admission;
 use crate::signatures::SignaturePool;
 use crate::status::SharedLimits;
 use crate::stop::{Stop, StopState};
+use crate::topology_follower::TopologyFollower;
 
 /// Requests up to this size do not count towards the limit on bytes. As many as one connection may
 /// have under way take a megabyte.
@@ -64,7 +67,10 @@ const UNCOUNTED_BYTES_MAX: usize = 256;
 pub struct Server {
     cluster: Arc<Cluster>,
     topology: watch::Receiver<Arc<Topology>>,
-    chains: BTreeMap<ChainId, ChainHandle>,
+    follower: TopologyFollower,
+    name: String,
+    keys: NodeKeys,
+    chains: HostedChains,
     /// Bounds the bytes of all requests that are worked on.
     bytes: Arc<FairLimit>,
     admission: Admission,
@@ -80,7 +86,7 @@ pub struct Server {
 
 /// What decides whether another node is heard.
 pub struct Peers {
-    pub topology: watch::Receiver<Arc<Topology>>,
+    pub follower: TopologyFollower,
     pub generations: Arc<Generations>,
     pub endpoint: Endpoint,
 }
@@ -89,14 +95,14 @@ impl Server {
     /// `chains` are those that this node hosts.
     #[must_use]
     pub fn new(
-        cluster: Arc<Cluster>,
-        Peers { topology, generations, endpoint }: Peers,
-        chains: BTreeMap<ChainId, ChainHandle>,
-        limits: &Limits,
+        checked: &Checked,
+        Peers { follower, generations, endpoint }: Peers,
+        chains: HostedChains,
         signatures: Arc<SignaturePool>,
         refusals: Arc<Refusals>,
         stop: Arc<Stop>,
     ) -> Self {
+        let (cluster, limits) = (Arc::clone(&checked.cluster), &checked.config.limits);
         let parameters = cluster.genesis.parameters;
         let queries = Queries {
             archive: ArchiveReads::new(limits.archive_reads_max, limits.archive_read_threads),
@@ -109,7 +115,10 @@ impl Server {
         let admission = Admission::new(cluster.hash, signatures, limits.submissions_max);
         Self {
             cluster,
-            topology,
+            topology: follower.topology(),
+            follower,
+            name: checked.node.name.clone(),
+            keys: checked.keys.clone(),
             chains,
             bytes: FairLimit::new(limits.request_bytes_max),
             admission,
@@ -161,29 +170,35 @@ impl Server {
                 self.deliver(chain, deliveries, true).await
             }
             NodeRequest::Outgoing { chain, peer, after, acknowledged, wait_ms } => {
-                let chain = self.chain(chain)?;
+                let chain = &*self.chain(chain)?;
                 let _permit = self.waiter(caller, chain.chain)?;
                 let found =
                     outgoing(chain, ChannelCursor { peer, after, acknowledged }, wait_ms).await?;
                 Ok(NodeReply::Outgoing(found.map(|delivery| Box::new(Canonical(delivery)))))
             }
             NodeRequest::Query { chain, query } => {
-                self.query(caller, access::reader(caller.role), 0, self.chain(chain)?, query).await
+                self.query(caller, access::reader(caller.role), 0, &*self.chain(chain)?, query)
+                    .await
             }
             NodeRequest::MerchantQuery { chain, merchant, query } => {
-                self.query(caller, Reader::Merchant(merchant), 0, self.chain(chain)?, query).await
+                self.query(caller, Reader::Merchant(merchant), 0, &*self.chain(chain)?, query).await
             }
             NodeRequest::QueryOfChains { chain, chains, merchant, query } => {
                 let reader = merchant.map_or(access::reader(caller.role), Reader::Merchant);
-                self.query(caller, reader, chains, self.chain(chain)?, query).await
+                self.query(caller, reader, chains, &*self.chain(chain)?, query).await
             }
             NodeRequest::Witness { chain, chains, merchant, query, at } => {
                 let reader = merchant.map_or(access::reader(caller.role), Reader::Merchant);
-                let chain = ChainHandle { read_point: at, ..self.chain(chain)?.clone() };
+                let chain =
+                    ChainHandle { read_point: at, ..ChainHandle::clone(&*self.chain(chain)?) };
                 self.query(caller, reader, chains, &chain, query).await
             }
             NodeRequest::SnapshotPart { chain, index, offset } => {
-                self.snapshot_part(caller, self.chain(chain)?, index, offset).await
+                self.snapshot_part(caller, &*self.chain(chain)?, index, offset).await
+            }
+            NodeRequest::Topology { known } => Ok(self.topology_after(known)),
+            NodeRequest::ValidatorKey { chain, validator } => {
+                self.validator_key(ReplicaPlace { chain, validator })
             }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
             NodeRequest::Epochs(told) => self.epochs(caller, &told),
@@ -216,8 +231,8 @@ impl Server {
         Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, chains, query).await?)))
     }
 
-    fn chain(&self, chain: ChainId) -> Result<&ChainHandle, NodeError> {
-        let handle = self.chains.get(&chain).ok_or(NodeError::UnknownChain(chain))?;
+    fn chain(&self, chain: ChainId) -> Result<Arc<ChainHandle>, NodeError> {
+        let handle = self.chains.get(chain).ok_or(NodeError::UnknownChain(chain))?;
         if handle.published.get().is_none() {
             return Err(query::starting());
         }
@@ -236,7 +251,7 @@ impl Server {
         let frame = PeerFrame::decode(payload).map_err(|e| e.to_string())?;
         let chain = access::check_frame(&self.topology.borrow(), peer, &frame).and_then(|()| {
             let unhosted = || format!("chain {} has no replica here", frame.chain);
-            self.chains.get(&frame.chain).ok_or_else(unhosted)
+            self.chains.get(frame.chain).ok_or_else(unhosted)
         });
         let chain = match chain {
             Ok(chain) => chain,

@@ -1,10 +1,12 @@
 //! The requests with which other nodes and backups compare epochs, fetch what they lack, and tell what
-//! they have.
+//! they have, and those about the topology.
 
 use std::sync::Arc;
 
 use tributary_chain::epoch::Epochs;
+use tributary_ledger::proof::ProofVersion;
 use tributary_ledger::sealed::SealedInfo;
+use tributary_service::topology::ReplicaPlace;
 use tributary_transport::{Identity, Role};
 use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::Canonical;
@@ -15,9 +17,26 @@ use crate::chain::ChainHandle;
 use crate::epoch::{NodeEpochs, Starting};
 
 impl Server {
+    pub(super) fn topology_after(&self, known: Option<ProofVersion>) -> NodeReply {
+        let newer = self.follower.proof().filter(|proof| Some(proof.version()) > known);
+        NodeReply::Topology(newer.map(|proof| {
+            let successions = proof.shape.routes.certificate.successions.clone();
+            Box::new((Arc::unwrap_or_clone(proof), successions))
+        }))
+    }
+
+    pub(super) fn validator_key(&self, place: ReplicaPlace) -> Result<NodeReply, NodeError> {
+        let in_devices = "this node's keys are in devices, so it derives none: set its `validator_seed`, \
+            or make the key yourself and give it by --key";
+        let key = self
+            .keys
+            .offered(&self.name, place)
+            .ok_or_else(|| NodeError::Refused(in_devices.to_owned()))?;
+        Ok(NodeReply::ValidatorKey(key))
+    }
+
     pub(super) fn epochs(&self, caller: &Identity, told: &Epochs) -> Result<NodeReply, NodeError> {
-        let own =
-            NodeEpochs::of(self.chains.values()).get().map_err(|Starting| query::starting())?;
+        let own = NodeEpochs(self.chains.clone()).get().map_err(|Starting| query::starting())?;
         let differs = own.as_ref().is_some_and(|own| !own.agree_with(told));
         self.generations.note_backup(&caller.name, differs);
         Ok(NodeReply::Epochs(own))
@@ -30,7 +49,7 @@ impl Server {
         from: BlockHeight,
         to: BlockHeight,
     ) -> Result<NodeReply, NodeError> {
-        let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
+        let (chain, reads) = (&*self.chain(chain)?, &self.queries.archive);
         if chain.published.get().is_some_and(|it| it.restricts_reads)
             && caller.role != Role::Auditor
             && !access::hosts(&self.topology.borrow(), caller, chain.chain)
@@ -48,7 +67,7 @@ impl Server {
         height: BlockHeight,
         hash: Hash,
     ) -> Result<NodeReply, NodeError> {
-        let handle = self.chain(chain)?;
+        let handle = &*self.chain(chain)?;
         let packs = self.packs.as_ref().filter(|it| it.waits_for_backup_of(&caller.name));
         let Some(packs) = packs.filter(|_| height.get() > 0) else {
             return Ok(NodeReply::BackedUp);
@@ -71,7 +90,7 @@ impl Server {
         chain: ChainId,
         pages: Vec<Canonical<SealedInfo>>,
     ) -> Result<NodeReply, NodeError> {
-        let handle = self.chain(chain)?;
+        let handle = &*self.chain(chain)?;
         if !access::hosts(&self.topology.borrow(), caller, chain) {
             return Err(query::denied(caller, "the sealed pages of a chain that it does not host"));
         }

@@ -12,7 +12,7 @@ use tributary_chain::{Certificate, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{
     BlockProof, ClearingProofParts, DocumentProof, ExchangeProof, OutcomeProof, RecordProofParts,
-    RoutesProofParts, ShapeProofParts, StateProofParts,
+    RoutesProofParts, ShapeProofParts, StateProofParts, TopologyProofParts,
 };
 use tributary_types::{AccountId, BlockHeight, ExchangeStep, Link, PaymentId, Position};
 use tributary_wire::node::NodeError;
@@ -69,6 +69,18 @@ pub async fn shape(
     let capture = capture.filter(|_| as_of.height > BlockHeight::new(0));
     let proof = complete(queries, chain, capture, ShapeProofParts::certified).await?;
     Ok((as_of, AnswerValue::ShapeProof(proof)))
+}
+
+pub async fn topology(
+    queries: &Queries,
+    chain: &ChainHandle,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let (as_of, Found::TopologyProof(capture)) = chain.read_state(StateRead::TopologyProof).await?
+    else {
+        return Err(wrong_reply_kind());
+    };
+    let proof = complete(queries, chain, capture, TopologyProofParts::certified).await?;
+    Ok((as_of, AnswerValue::TopologyProof(proof)))
 }
 
 pub async fn record(

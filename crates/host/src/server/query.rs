@@ -140,6 +140,7 @@ impl Queries {
             }
             Query::ProveDocument(id) => prove::document(self, chain, id).await?,
             Query::ProveExchange(id) => prove::exchange(self, chain, id).await?,
+            Query::ProveTopology => prove::topology(self, chain).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
             // `chain::evaluate` answers the rest from the state. Its match has no wildcard.

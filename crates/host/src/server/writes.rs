@@ -18,7 +18,7 @@ impl Server {
         batch: Batch,
         after: Vec<Signature>,
     ) -> Result<NodeReply, NodeError> {
-        let (chain, share) = (self.chain(batch.chain)?, self.trust.share_of(caller));
+        let (chain, share) = (&*self.chain(batch.chain)?, self.trust.share_of(caller));
         let (submitted, reused) =
             self.admission.submit(&share, chain, batch, Turn::After(after)).await?;
         Ok(NodeReply::Submitted(submitted.with_reused(&reused)))
@@ -30,7 +30,7 @@ impl Server {
         batch: Batch,
         watch_above: Option<BlockHeight>,
     ) -> Result<NodeReply, NodeError> {
-        let (chain, share) = (self.chain(batch.chain)?, self.trust.share_of(caller));
+        let (chain, share) = (&*self.chain(batch.chain)?, self.trust.share_of(caller));
         let turn = watch_above.map_or(Turn::After(Vec::new()), Turn::Watched);
         let (submitted, reused) = self.admission.submit(&share, chain, batch, turn).await?;
         let proved =
@@ -46,7 +46,7 @@ impl Server {
         chain: ChainId,
         first: Position,
     ) -> Result<NodeReply, NodeError> {
-        let (chain, reader) = (self.chain(chain)?, access::reader(caller.role));
+        let (chain, reader) = (&*self.chain(chain)?, access::reader(caller.role));
         let _permit = self.waiter(caller, chain.chain)?;
         let checks = (self.cluster.hash, &self.admission.duplicates);
         Ok(NodeReply::BatchConfirmed(
@@ -60,7 +60,7 @@ impl Server {
         deliveries: Vec<Canonical<Delivery>>,
         is_watched: bool,
     ) -> Result<NodeReply, NodeError> {
-        let (chain, genesis) = (self.chain(chain)?, &self.cluster.genesis);
+        let (chain, genesis) = (&*self.chain(chain)?, &self.cluster.genesis);
         Ok(NodeReply::Delivered(deliver::deliver(chain, genesis, deliveries, is_watched).await?))
     }
 }

@@ -131,6 +131,7 @@ impl Cluster {
         };
         NodeConfig {
             birth: None,
+            validator_seed: None,
             old_blocks: None,
             packs: self.packs.get(&node).cloned(),
             name: entry.name.clone(),

@@ -71,6 +71,11 @@ impl Needed {
                 | ComplianceChange::SetDealerKey(_) => ActionClass::Rules,
             },
             AdminAction::ChangeValidators(_) => ActionClass::Validators,
+            // The execution checks that such a change is the member's own.
+            AdminAction::ChangeTopology(change) => match change.member {
+                Some(member) => return Self::all_of(vec![*charter.member(member)?]),
+                None => ActionClass::Validators,
+            },
             AdminAction::ChangeShape(change) => match change {
                 AddChain(_) | CancelChain(_) => ActionClass::Validators,
                 MoveSlots(order)

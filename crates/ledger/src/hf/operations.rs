@@ -39,6 +39,7 @@ impl HfChain {
             Action::ChangeCharter(change) => core.change_charter(change),
             Action::ChangeClearing(change) => self.clearing.change(core, change, time),
             Action::ChangeCompliance(change) => core.change_compliance(change, block),
+            Action::ChangeTopology(change) => self.topology.change(core, change),
             Action::Clear(order) => self.clearing.take_order(core, institution, order, time),
             Action::Enforce(signed) => self.enforce(core, block, operation.id, signed),
             Action::Vote(ballot) => core.vote(institution, ballot, time),

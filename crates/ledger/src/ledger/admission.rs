@@ -63,6 +63,8 @@ pub enum AdmissionError {
     NoCompliance,
     #[error("the rules know no exchange until an operator runs `tributary rules upgrade`")]
     NoExchanges,
+    #[error("the ledger keeps no topology until an operator runs `tributary rules upgrade`")]
+    NoTopology,
 }
 
 impl Ledger {
@@ -106,6 +108,7 @@ impl Ledger {
                     Action::ChangeCompliance(_) | Action::ChangeProfile(_) | Action::Enforce(_) => {
                         AdmissionError::NoCompliance
                     }
+                    Action::ChangeTopology(_) => AdmissionError::NoTopology,
                     _ => AdmissionError::FixedShape,
                 });
             }

@@ -7,20 +7,10 @@ use tributary_chain::trust::TrustList;
 use tributary_chain::{Certificate, Header};
 use tributary_types::{Domain, Hash, canonical};
 
-use super::{ProofError, verify_descent, verify_state};
+use super::{ProofError, ProofVersion, verify_descent, verify_state};
 use crate::genesis::{ChainKind, Genesis};
 use crate::ledger::Ledger;
 use crate::state::roots::StateParts;
-
-/// Orders the proofs of one cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TrustVersion {
-    /// How often the HF chain's validators have changed. Later ones overrule all that earlier ones sign.
-    pub successions: usize,
-    /// When the present epoch began; 0 without a restore. A restore can take the serial back.
-    pub epoch_ms: u64,
-    pub serial: u64,
-}
 
 /// The part of a [`TrustProof`] that the ledger has. Headers and certificate are missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,12 +33,8 @@ canonical!(TrustProof { list: TrustList, epoch_ms: u64, parts: StateParts, block
 impl Ledger {
     /// `None` without a charter. Only that of the HF chain can be compared with a proof's.
     #[must_use]
-    pub fn trust_version(&self) -> Option<TrustVersion> {
-        Some(TrustVersion {
-            serial: self.charter()?.trust.serial,
-            epoch_ms: self.epochs().begun.last().map_or(0, |epoch| epoch.began.get()),
-            successions: self.validators().successions.len(),
-        })
+    pub fn trust_version(&self) -> Option<ProofVersion> {
+        Some(self.proof_version(self.charter()?.trust.serial))
     }
 
     /// `None` on a user chain, and without a charter.
@@ -56,7 +42,7 @@ impl Ledger {
     pub fn prove_trust(&self) -> Option<TrustProofParts> {
         Some(TrustProofParts {
             list: self.charter().filter(|_| self.kind() == ChainKind::Hf)?.trust.clone(),
-            epoch_ms: self.trust_version()?.epoch_ms,
+            epoch_ms: self.epoch_ms(),
             parts: self.parts,
             successions: self.validators().successions.clone(),
         })
@@ -64,7 +50,7 @@ impl Ledger {
 
     pub(crate) fn trust_commitment(&self) -> Option<TreeCommitment> {
         let list = self.core.governance.get().trust_hash.filter(|_| self.kind() == ChainKind::Hf);
-        Some(commitment(list?, self.trust_version()?.epoch_ms))
+        Some(commitment(list?, self.epoch_ms()))
     }
 }
 

@@ -12,6 +12,7 @@ use super::former_owners::{FormerOwner, IdAnswer};
 use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::limits::CHAINS_MAX;
+use crate::proof::with_topology;
 use crate::shape::{AddedChain, ChainStatus, Group, Joining, Move, Step};
 use crate::state::Core;
 use crate::validators::{PeerValidators, Validators};
@@ -30,6 +31,8 @@ pub(crate) struct ShapeState {
     pub(super) rows_by_slot: RowsBySlot,
     /// As of the last commit: the hash of all in `StateParts::registry` but `added` and `placement`.
     pub(crate) rest: Hash,
+    /// The same without the topology and its epoch.
+    pub(crate) before_topology: Hash,
 }
 
 /// The changes under way. Empty on a user chain.
@@ -126,6 +129,7 @@ impl ShapeState {
             answers: ExpiringTable::default(),
             rows_by_slot: RowsBySlot::default(),
             rest: Hash::ZERO,
+            before_topology: Hash::ZERO,
         }
     }
 
@@ -144,7 +148,7 @@ impl ShapeState {
 
     #[deny(unused_variables)]
     pub(crate) fn commit(&mut self) -> ShapeHashes {
-        // The answers are a part of their own. The last two fields are derived.
+        // The answers are a part of their own. The last three fields are derived.
         let Self {
             added,
             placement,
@@ -155,6 +159,7 @@ impl ShapeState {
             answers: _,
             rows_by_slot: _,
             rest: _,
+            before_topology: _,
         } = self;
         ShapeHashes {
             moves: (plan.commit(), slots.commit()),
@@ -164,14 +169,17 @@ impl ShapeState {
         }
     }
 
-    /// Extends the hash of registry, rules and terms by the shape.
+    /// Extends the hash of registry, rules and terms by the shape, and by a topology with its epoch.
     pub(crate) fn extend(
         &mut self,
         before: Hash,
         own: ShapeHashes,
         answers: TreeCommitment,
+        topology: Option<(Hash, u64)>,
     ) -> Hash {
-        self.rest = Domain::StatePart.hash_value(&(before, ((own.moves, answers), own.validators)));
+        let rest = Domain::StatePart.hash_value(&(before, ((own.moves, answers), own.validators)));
+        self.before_topology = rest;
+        self.rest = topology.map_or(rest, |(hash, epoch_ms)| with_topology(rest, hash, epoch_ms));
         Self::root(self.rest, own.added, own.placement)
     }
 
@@ -191,6 +199,7 @@ impl ShapeState {
             answers: _,
             rows_by_slot: _,
             rest: _,
+            before_topology: _,
         } = self;
         added.take_dirty()
             | placement.take_dirty()
@@ -271,6 +280,7 @@ impl Core {
             answers: _,
             rows_by_slot: _,
             rest: _,
+            before_topology: _,
         } = &self.shape;
         ShapePage {
             added: added.get().clone(),

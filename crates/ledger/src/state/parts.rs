@@ -227,11 +227,12 @@ impl ChainState {
                 visit(section::TRANSFERS, transfers);
             }
             Self::Hf(hf) => {
-                let HfChain { last_statements, merchants, records, clearing } = &mut **hf;
+                let HfChain { last_statements, merchants, records, clearing, topology } = &mut **hf;
                 visit(section::SMALL, &mut Small { registry, settlement: last_statements });
                 let rows = &mut Rows(merchants, |root, tree| root.parts.merchants = tree);
                 visit(section::MERCHANTS, rows);
                 visit(section::RECORDS, records);
+                visit(section::TOPOLOGY, topology);
                 let ClearingHouse {
                     schemes,
                     accounts,
@@ -320,4 +321,6 @@ pub(crate) mod section {
     /// This section and the next: by row number.
     pub(crate) const PROFILES: u8 = 46;
     pub(crate) const ORDERS: u8 = 47;
+    /// One page (HF chain), from the first change of the topology on.
+    pub(crate) const TOPOLOGY: u8 = 48;
 }

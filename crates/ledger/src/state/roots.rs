@@ -102,6 +102,8 @@ pub(crate) struct Root {
     /// `None` before version 7.
     pub(crate) shape: Option<ShapeHashes>,
     pub(crate) id_answers: TreeCommitment,
+    /// `None` unless the chain has a topology.
+    pub(crate) topology: Option<Hash>,
 }
 
 impl Ledger {
@@ -152,15 +154,17 @@ impl Ledger {
     pub(crate) fn commit_state(&mut self) {
         let empty = DenseTree::default().commitment();
         let parts = StateParts { proxies: empty, merchants: empty, ..StateParts::default() };
-        let mut root = Root { parts, terms: Vec::new(), shape: None, id_answers: empty };
+        let mut root =
+            Root { parts, terms: Vec::new(), shape: None, id_answers: empty, topology: None };
         self.each_part(|_, part, _| part.commit(&mut root));
-        let Root { mut parts, terms, shape, id_answers } = root;
+        let Root { mut parts, terms, shape, id_answers, topology } = root;
         if !terms.is_empty() {
             let bytes = [&parts.registry.as_bytes()[..], &terms].concat();
             parts.registry = Domain::StatePart.hash(&bytes);
         }
         if let Some(shape) = shape {
-            parts.registry = self.core.shape.extend(parts.registry, shape, id_answers);
+            let topology = topology.map(|hash| (hash, self.epoch_ms()));
+            parts.registry = self.core.shape.extend(parts.registry, shape, id_answers, topology);
         }
         parts.proxies = self.trust_commitment().unwrap_or(parts.proxies);
         if let ChainState::Hf(hf) = &mut self.chain_state {

@@ -39,6 +39,7 @@ impl UserChain {
             | Action::ChangeClearing(_)
             | Action::Clear(_)
             | Action::ChangeCompliance(_)
+            | Action::ChangeTopology(_)
             | Action::ChangeCharter(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)

@@ -13,6 +13,7 @@ mod moves;
 mod placement;
 mod random;
 mod signers;
+mod topology;
 mod validators;
 
 use tributary_chain::operation::OpenAccount;

@@ -5,8 +5,9 @@ use std::fmt::Display;
 
 use tributary_client::{
     ActionClass, AdminAction, Assignment, Auditor, ChainId, ChangeValidators, Charter,
-    CharterChange, EngineKind, InstitutionId, MemberKeys, Placement, RegistryChange, Requirement,
-    Requirements, SetRules, ShapeChange, TermLimits, TrustChange, ValidatorOrder,
+    CharterChange, EngineKind, InstitutionId, ListedProcess, MemberKeys, Placement, RegistryChange,
+    Requirement, Requirements, SetRules, ShapeChange, TermLimits, TopologyChange, TrustChange,
+    ValidatorOrder,
 };
 
 use crate::times::{iso, period_text};
@@ -20,10 +21,34 @@ pub fn effect(action: &AdminAction, charter: Option<&Charter>) -> String {
         AdminAction::SetRules(set) => of_rules(set),
         AdminAction::ChangeShape(change) => of_shape(change, charter),
         AdminAction::ChangeValidators(order) => of_validators(order),
+        AdminAction::ChangeTopology(change) => of_topology(change),
         AdminAction::ChangeCharter(change) => of_charter(change, charter),
         AdminAction::ChangeClearing(change) => super::clearing_words::effect(change, charter),
         AdminAction::ChangeCompliance(change) => super::compliance_words::effect(change, charter),
     }
+}
+
+/// A summary, and then one line for each process and each removal.
+fn of_topology(change: &TopologyChange) -> String {
+    let names = change.put.iter().map(|it| &it.name).chain(&change.remove_processes);
+    let names: Vec<_> = names.map(ToString::to_string).collect();
+    let of = if names.is_empty() { String::new() } else { format!(" of {}", names.join(", ")) };
+    let mut text = format!("Change the topology{of}.");
+    text.extend(change.uses_bft.then_some(" The cluster uses bft."));
+    for ListedProcess { name, kind, address, http, institution, replicas, .. } in &change.put {
+        text += &format!("\n{name} is a {kind} at {}", address.as_ref().unwrap_or(http));
+        text.extend(institution.map(|number| format!(" for institution {number}")));
+        for it in replicas {
+            let new = if it.is_new { ", which may start without data" } else { "" };
+            text += &format!("; it is validator {} of chain {}{new}", it.validator, it.chain);
+        }
+        text.push('.');
+    }
+    text.extend(change.remove_processes.iter().map(|name| format!("\n{name} is removed.")));
+    let dropped =
+        |(chain, validator): &_| format!("\nValidator {validator} of chain {chain} is removed.");
+    text.extend(change.remove_replicas.iter().map(dropped));
+    text
 }
 
 /// An effect for a table.

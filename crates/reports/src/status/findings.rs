@@ -5,6 +5,7 @@ mod links;
 mod payments;
 #[cfg(test)]
 mod tests;
+mod topology;
 mod trust;
 
 use std::collections::BTreeSet;
@@ -80,6 +81,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     findings.extend(links::of(view));
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));
+    findings.extend(topology::of(view));
     findings.extend_from_slice(&view.clearing);
     findings.extend(of_forecasts(view));
     let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();

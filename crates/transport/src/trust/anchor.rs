@@ -29,6 +29,13 @@ impl Anchor {
         Self { validators, epoch_ms: epochs.begun.last().map_or(0, |epoch| epoch.began.get()) }
     }
 
+    /// Whether a proof of this epoch counts. `validator_sets` are the hashes of the sets that lead to its
+    /// signers.
+    #[must_use]
+    pub fn admits(self, validator_sets: &[Hash], epoch_ms: u64) -> bool {
+        validator_sets.contains(&self.validators) && epoch_ms >= self.epoch_ms
+    }
+
     /// The anchor's file is beside that of `tls.ca`.
     #[must_use]
     pub fn path(ca: &Path) -> PathBuf {

@@ -8,7 +8,7 @@ use rustls_pki_types::CertificateDer;
 use tokio::sync::watch;
 use tributary_chain::trust::TrustList;
 use tributary_ledger::Genesis;
-use tributary_ledger::proof::{TrustProof, TrustVersion};
+use tributary_ledger::proof::{ProofVersion, TrustProof};
 use tributary_types::codec::decode_exact;
 use tributary_types::{Encode as _, Hash};
 
@@ -43,7 +43,7 @@ pub(super) struct State {
 #[derive(Debug)]
 pub(super) struct ProvedList {
     pub(super) list: TrustList,
-    pub(super) version: TrustVersion,
+    pub(super) version: ProofVersion,
     pub(super) proof: Bytes,
     /// The hash of the proof. After a new anchor, another list can have the same version.
     pub(super) id: blake3::Hash,
@@ -54,7 +54,7 @@ pub(super) struct ProvedList {
 
 impl ProvedList {
     fn descends_from(&self, anchor: Anchor) -> bool {
-        self.validator_sets.contains(&anchor.validators) && self.version.epoch_ms >= anchor.epoch_ms
+        anchor.admits(&self.validator_sets, self.version.epoch_ms)
     }
 }
 
@@ -82,7 +82,7 @@ impl State {
         later.take_while(|(change, _)| **change <= self.confirmed()).map(|(_, entry)| entry)
     }
 
-    pub(super) fn version(&self) -> Option<TrustVersion> {
+    pub(super) fn version(&self) -> Option<ProofVersion> {
         self.proved.as_ref().map(|proved| proved.version)
     }
 
@@ -173,7 +173,7 @@ impl Trust {
 
     /// That of [`Trust::list`].
     #[must_use]
-    pub fn version(&self) -> Option<TrustVersion> {
+    pub fn version(&self) -> Option<ProofVersion> {
         self.read(State::version)
     }
 
@@ -184,7 +184,7 @@ impl Trust {
     /// The reason, if the proof is invalid.
     pub fn offer(&self, proof: TrustProof) -> Result<(), String> {
         let (epoch_ms, serial) = (proof.epoch_ms, proof.list.serial);
-        let with = |successions| TrustVersion { epoch_ms, serial, successions };
+        let with = |successions| ProofVersion { epoch_ms, serial, successions };
         let is_new = self.version() < Some(with(proof.block.certificate.successions.len()));
         let Some(genesis) = self.read(|state| state.genesis.clone()).filter(|_| is_new) else {
             return Ok(());
@@ -329,7 +329,7 @@ mod tests {
     fn proved(epoch_ms: u64, serial: u64, sets: &[u8]) -> ProvedList {
         ProvedList {
             list: TrustList::default(),
-            version: TrustVersion { epoch_ms, serial, successions: sets.len() },
+            version: ProofVersion { epoch_ms, serial, successions: sets.len() },
             proof: Bytes::new(),
             id: blake3::hash(&[]),
             validator_sets: [0]

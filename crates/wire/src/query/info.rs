@@ -131,6 +131,7 @@ impl Query {
             | Self::Acts(_)
             | Self::ProveRoutes
             | Self::ProveShape
+            | Self::ProveTopology
             | Self::ProveBlock(_) => (Readers::All, Asked),
         };
         QueryInfo { readers, chains, check: self.check() }
@@ -146,6 +147,7 @@ impl Query {
             | Self::ProveOutcome(_)
             | Self::ProveRoutes
             | Self::ProveShape
+            | Self::ProveTopology
             | Self::ProveBlock(_)
             | Self::ProveRecord(_)
             | Self::ProveDocument(_)

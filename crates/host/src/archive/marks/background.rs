@@ -26,6 +26,8 @@ const BUSY_OUTCOMES_PER_SECOND: u64 = 100_000;
 
 pub struct Background {
     marks: Arc<Marks>,
+    /// The chains to mark now.
+    hosted: Box<dyn Fn() -> Vec<Arc<ChainHandle>> + Send>,
     chains: Vec<MarkedChain>,
 }
 
@@ -40,17 +42,31 @@ struct MarkedChain {
 }
 
 impl Background {
-    pub fn new<'a>(marks: &Arc<Marks>, chains: impl Iterator<Item = &'a ChainHandle>) -> Self {
-        let chains = chains.map(|handle| MarkedChain {
-            marker: Marker::new(Arc::clone(marks), Arc::clone(&handle.reader)),
-            reader: Arc::clone(&handle.reader),
-            published: Arc::clone(&handle.published),
-            missing: Arc::clone(&handle.missing),
-            marked: 0,
-            retry_at: None,
-            outage: Outage::default(),
-        });
-        Self { marks: Arc::clone(marks), chains: chains.collect() }
+    pub fn new(
+        marks: &Arc<Marks>,
+        hosted: impl Fn() -> Vec<Arc<ChainHandle>> + Send + 'static,
+    ) -> Self {
+        Self { marks: Arc::clone(marks), hosted: Box::new(hosted), chains: Vec::new() }
+    }
+
+    fn follow_hosted(&mut self) {
+        let hosted = (self.hosted)();
+        let is_of =
+            |marked: &MarkedChain, it: &ChainHandle| Arc::ptr_eq(&marked.reader, &it.reader);
+        self.chains.retain(|marked| hosted.iter().any(|handle| is_of(marked, handle)));
+        for handle in hosted {
+            if !self.chains.iter().any(|marked| is_of(marked, &handle)) {
+                self.chains.push(MarkedChain {
+                    marker: Marker::new(Arc::clone(&self.marks), Arc::clone(&handle.reader)),
+                    reader: Arc::clone(&handle.reader),
+                    published: Arc::clone(&handle.published),
+                    missing: Arc::clone(&handle.missing),
+                    marked: 0,
+                    retry_at: None,
+                    outage: Outage::default(),
+                });
+            }
+        }
     }
 
     /// Runs until the node stops.
@@ -63,7 +79,8 @@ impl Background {
             if counted_at.elapsed() >= ROUND_INTERVAL {
                 let executed: u64 = self.chains.iter().map(|it| it.reader.executed()).sum();
                 let elapsed_ms = tributary_types::millis(counted_at.elapsed());
-                is_busy = (executed - counted) * 1_000 / elapsed_ms > BUSY_OUTCOMES_PER_SECOND;
+                is_busy = executed.saturating_sub(counted) * 1_000 / elapsed_ms
+                    > BUSY_OUTCOMES_PER_SECOND;
                 (counted_at, counted) = (Instant::now(), executed);
             }
             let pause = if is_behind && !is_busy { began.elapsed() } else { ROUND_INTERVAL };
@@ -76,6 +93,7 @@ impl Background {
 
     /// Returns whether a chain has more blocks that can be marked now.
     fn round(&mut self) -> bool {
+        self.follow_hosted();
         if self.marks.delete_if_damaged() {
             self.chains.iter_mut().for_each(|chain| chain.marker.forget());
         }

@@ -4,6 +4,7 @@ mod adoption;
 mod keys;
 mod leaving;
 mod resolutions;
+mod topology;
 mod trust;
 
 use tributary_chain::charter::{

@@ -1,0 +1,54 @@
+//! Groups processes into machines by their names, and shows them.
+
+use anyhow::{Result, bail};
+use serde_json::json;
+use tributary_client::ListedProcess;
+
+use crate::output::{Format, Rows, print};
+
+const SUFFIXES: [&str; 6] = ["-shard", "-hf", "-router", "-relay", "-observer", "-gateway"];
+
+/// `deploy` names a process after its machine. A process with another name counts as a machine of its own.
+pub fn machine_of_name(process: &str) -> &str {
+    SUFFIXES.iter().find_map(|suffix| process.strip_suffix(suffix)).unwrap_or(process)
+}
+
+pub fn machine_of(process: &ListedProcess) -> &str {
+    machine_of_name(process.name.as_str())
+}
+
+pub fn check_known(processes: &[ListedProcess], machine: &str) -> Result<()> {
+    let mut all: Vec<_> = processes.iter().map(machine_of).collect();
+    all.sort_unstable();
+    all.dedup();
+    if !all.contains(&machine) {
+        bail!("there is no machine {machine}. The machines: {}", all.join(", "));
+    }
+    Ok(())
+}
+
+pub fn list(processes: &[ListedProcess], format: Format) -> Result<()> {
+    let mut processes: Vec<_> = processes.iter().collect();
+    processes.sort_by_key(|process| (machine_of(process), process.kind));
+    let mut rows = Rows::new(&["machine", "role", "address", "institution", "validators"]);
+    let mut documents = Vec::new();
+    for process in processes {
+        let ListedProcess { name, kind, address, http, institution, replicas, .. } = process;
+        let places: Vec<_> =
+            replicas.iter().map(|it| format!("{}/{}", it.chain, it.validator)).collect();
+        let (machine, number) = (machine_of(process), institution.map(|it| it.to_string()));
+        let reached_at = address.as_ref().unwrap_or(http).to_string();
+        rows.push(vec![
+            machine.to_owned(),
+            kind.to_string(),
+            reached_at,
+            number.unwrap_or_default(),
+            places.join(","),
+        ]);
+        documents.push(json!({
+            "machine": machine, "process": name, "role": kind, "address": address, "http": http,
+            "institution": institution, "replicas": replicas,
+        }));
+    }
+    print(format, &rows, &documents)
+}

@@ -1,0 +1,237 @@
+//! The procedures of deploy/MACHINES.md, as they are written, on machines with a network of their own and
+//! under load. No file is edited, and no process of another machine restarts.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Duration;
+
+use super::namespaces::Namespace;
+use super::{FOUNDERS, commands, guide};
+use crate::cluster::{scratch, wait_until};
+
+pub const PAGE: &str = "deploy/MACHINES.md";
+/// Most commands of one procedure, on all machines together.
+pub const PROCEDURE_COMMANDS_MAX: usize = 5;
+const LATER: [&str; 4] = ["delta", "echo", "golf", "hotel"];
+/// Loads follow each other until the file `enough` is there. Each fails if one of its payments is not
+/// committed, or if the books do not balance.
+const LOAD: &str = "until [ -e enough ]; do tributary --cluster /etc/tributary loadtest --rate 200 \
+    --duration 10s --accounts 100 --merchants 10 --p99-below 50s; done";
+
+struct Machines(BTreeMap<&'static str, Namespace>);
+
+impl Machines {
+    fn on(&mut self, name: &str) -> &mut Namespace {
+        self.0.get_mut(name).expect("a machine of the page")
+    }
+
+    /// Types the first commands of a section, and returns what the last one says. A command with a plan
+    /// shows that first, and must then change nothing.
+    fn follow(&mut self, heading: &str, range: std::ops::Range<usize>) -> String {
+        assert!(range.len() <= PROCEDURE_COMMANDS_MAX);
+        let mut said = String::new();
+        for (line, comment) in &commands(PAGE, heading)[range] {
+            let place = comment.strip_prefix("on ").expect("a machine");
+            if line.contains(" deploy admit ") || line.contains(" machines ") {
+                let before = self.list();
+                self.on(place).says(&format!("{line} --dry-run"), 0, "");
+                assert_eq!(self.list(), before, "{line} --dry-run");
+            }
+            said = self.on(place).says(line, 0, "");
+        }
+        said
+    }
+
+    fn list(&mut self) -> String {
+        let said = self.on("alpha").says("sudo tributary machines list", 0, "");
+        said.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Every process is ready and has the newest topology, and each node runs just its validators.
+    fn check(&mut self) {
+        let alpha = self.on("alpha");
+        alpha.wait_for(
+            "all follow",
+            "tributary status > status.txt; ! grep 'topology of' status.txt",
+        );
+        let listed = alpha.says("sudo tributary machines list --output json", 0, "");
+        let listed: Vec<serde_json::Value> = serde_json::from_str(&listed).expect("JSON");
+        for node in
+            listed.iter().filter(|it| it["role"] == "shard-node" || it["role"] == "hf-aggregator")
+        {
+            let replicas = node["replicas"].as_array().expect("a list");
+            assert!(replicas.iter().all(|it| it["is_new"] == false), "{node}");
+            let mut chains: Vec<_> = replicas.iter().map(|it| it["chain"].to_string()).collect();
+            chains.sort();
+            wait_until("the node runs its validators", Duration::from_secs(60), || {
+                let status = alpha.run(&format!("curl -s {}/status", node["http"]));
+                let status: serde_json::Value = serde_json::from_str(&status).expect("JSON");
+                status["node"]["replicas"].as_object().expect("replicas").keys().eq(&chains)
+            });
+        }
+    }
+}
+
+#[test]
+fn machines_come_and_go_under_load_and_nothing_is_lost() {
+    let folder = scratch();
+    let site = folder.path();
+    let Some(switch) = guide::switch_or_skip(site) else { return };
+    let names = FOUNDERS.into_iter().chain(LATER).zip(1..);
+    let hosts = names.clone().map(|(name, number)| format!("10.20.{number}.10 {name}.example\n"));
+    fs::write(site.join("hosts"), hosts.collect::<String>()).expect("written");
+    let mut all: Vec<_> =
+        names.map(|(name, number)| switch.machine(name, &format!("10.20.{number}.10"))).collect();
+    guide::set_up(&mut all[..FOUNDERS.len()]);
+    let machines = &mut Machines(all.into_iter().map(|it| (it.name, it)).collect());
+    machines.on("bravo").says("sudo tributary accounts open bea --currency GBP", 0, "");
+    machines.on("bravo").says("sudo tributary pay issuer bea 7.00", 0, "committed");
+    let file = machines.on("charlie").run("cksum /etc/tributary/*.toml");
+    let load = machines.on("alpha").start_job("load", LOAD);
+
+    add(machines);
+    replace_a_dead_one(machines);
+    let read = add_gateway_and_observer(machines);
+    remove(machines, &read);
+    admit_an_institution(machines);
+
+    fs::write(site.join("enough"), "").expect("written");
+    println!("{}", load.finish());
+    assert_eq!(machines.on("charlie").run("cksum /etc/tributary/*.toml"), file);
+    lose_a_disk(machines);
+    machines.on("alpha").says("sudo tributary machines remove golf", 0, "golf has left");
+    restore(machines);
+    machines.on("alpha").says("sudo tributary books", 0, "");
+}
+
+fn add(machines: &mut Machines) {
+    machines.follow("## Add a machine", 0..5);
+    assert!(machines.list().contains("delta shard-node delta.example:7001 1/3,2/3,3/3"));
+    machines.on("alpha").says("sudo tributary machines spread", 0, "No validator can move");
+    machines.on("delta").says("sudo tributary pay issuer ann 1.00", 0, "committed");
+    machines.on("delta").says("sudo tributary deploy check --wait 60", 0, "charlie-shard");
+    let said = machines.follow("## Add a machine", 5..7);
+    assert!(said.contains("Chain 5 is active"), "{said}");
+    assert!(machines.list().contains("delta hf-aggregator delta.example:7002 4/3"));
+    machines.check();
+}
+
+fn replace_a_dead_one(machines: &mut Machines) {
+    machines.on("bravo").stop();
+    machines.on("alpha").says(
+        "sudo tributary machines remove bravo",
+        1,
+        "the last router of institution 2",
+    );
+    let said = machines.follow("## Replace a machine", 0..5);
+    assert!(
+        said.contains("5 certificates of bravo are revoked") && said.contains("The batch key"),
+        "{said}"
+    );
+    assert!(!machines.list().contains("bravo"));
+    machines.on("echo").says("sudo tributary account bea", 0, "7.00 GBP");
+    machines.on("echo").says("sudo tributary pay issuer bea 1.00", 0, "committed");
+    machines.on("alpha").says(
+        "sudo tributary machines replace bravo --by echo",
+        0,
+        "removed already",
+    );
+    machines.on("alpha").run("sed 's/echo/bravo/' echo.json > bravo.json");
+    machines.on("alpha").says(
+        "sudo tributary deploy admit bravo.json",
+        1,
+        "a name is not used twice",
+    );
+    machines.check();
+}
+
+/// Returns a command that reads through the gateway.
+fn add_gateway_and_observer(machines: &mut Machines) -> String {
+    let said = machines.follow("## Add a router, gateway or observer", 0..5);
+    let key = said.split_whitespace().find(|word| word.starts_with("trb_")).expect("a key");
+    let read = format!(
+        "curl --fail --max-time 10 -H 'Authorization: Bearer {key}' 127.0.0.1:8080/v1/merchants"
+    );
+    machines.on("golf").wait_for("its gateway serves", &read);
+    machines.on("golf").says("sudo tributary deploy check --wait 60", 0, "observer");
+    machines.on("alpha").says(
+        "sudo tributary --observer account ann",
+        0,
+        "Read from golf-observer",
+    );
+
+    // A further role, on a machine that has joined.
+    machines.on("golf").says(
+        "sudo tributary deploy init golf --address golf.example --join",
+        0,
+        "",
+    );
+    machines.on("alpha").says(
+        "sudo tributary deploy admit golf.json --roles router",
+        0,
+        "golf.example:7101",
+    );
+    machines.on("golf").says("sudo tributary deploy join bundle.json --start", 0, "");
+    machines.check();
+    read
+}
+
+/// Its chains go back to machines that had them before, and still have their old data.
+fn remove(machines: &mut Machines, read: &str) {
+    machines.on("delta").says("sudo tributary machines remove delta", 1, "this is delta");
+    machines.follow("## Remove a machine", 0..1);
+    machines.on("delta").says("sudo tributary pay issuer ann 1.00", 1, "revoked");
+    machines.on("delta").stop();
+    machines.check();
+    machines.on("golf").wait_for("its gateway serves", read);
+    machines.on("alpha").says(
+        "sudo tributary machines remove charlie --last-router",
+        1,
+        "--shrink",
+    );
+}
+
+fn admit_an_institution(machines: &mut Machines) {
+    machines.follow("## Admit an institution", 0..5);
+    machines.on("hotel").says("sudo tributary accounts open hal --currency GBP", 0, "");
+    machines.on("hotel").says("sudo tributary pay issuer hal 3.00", 0, "committed");
+    machines.on("alpha").says("sudo tributary institutions list", 0, "hotel");
+    machines.check();
+}
+
+/// Echo has its validators only from the ledger, and loses the topology with its disk.
+fn lose_a_disk(machines: &mut Machines) {
+    let echo = machines.on("echo");
+    echo.stop();
+    echo.run("rm -r /var/lib/tributary/*");
+    let create = |role: &str, origin: &str| {
+        format!(
+            "sudo -u tributary tributary run {role} --config /etc/tributary/{role}.toml --create-data {origin}"
+        )
+    };
+    echo.says(&create("shard-node", "new"), 1, "is not new");
+    for role in ["shard-node", "hf-aggregator"] {
+        echo.says(&create(role, "replacement"), 0, "");
+    }
+    echo.says(
+        "sudo systemctl enable --now tributary@{shard-node,hf-aggregator,router,relay}",
+        0,
+        "",
+    );
+    machines.check();
+    assert!(
+        machines.on("echo").log("shard-node").contains("recovery from the lost disk is complete")
+    );
+    machines.on("echo").says("sudo tributary account bea", 0, "8.00 GBP");
+}
+
+/// Charlie has run no command, so only the backup tells it which chains it has by now.
+fn restore(machines: &mut Machines) {
+    let mut all: Vec<_> = ["alpha", "charlie", "echo", "hotel"]
+        .map(|name| machines.0.remove(name).expect("a machine"))
+        .into();
+    machines.on("golf").stop();
+    guide::back_up_and_restore(&mut all, "11.00 GBP");
+    machines.0.extend(all.into_iter().map(|it| (it.name, it)));
+    machines.on("hotel").says("sudo tributary pay issuer hal 3.00", 0, "committed");
+}
