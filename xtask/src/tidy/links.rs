@@ -1,21 +1,28 @@
 //! Links: a Markdown link to a file of the repository has an existing target.
 //!
-//! Web addresses and the part after `#` are not checked.
+//! The part after `#` must be a heading of that page. Web addresses are not checked.
+
+use std::collections::BTreeMap;
 
 use super::Finding;
 use crate::repository::Repository;
 
 pub fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let pages: BTreeMap<_, _> =
+        repository.texts(".md").map(|(path, text)| (path, anchors(text))).collect();
     for (path, text) in repository.texts(".md") {
         for (line, target) in links(text) {
-            let file = target.split('#').next().unwrap_or_default();
-            let is_elsewhere = file.contains("://") || file.starts_with("mailto:");
-            if file.is_empty() || is_elsewhere {
+            let (file, anchor) = target.split_once('#').unwrap_or((&target, ""));
+            if file.contains("://") || file.starts_with("mailto:") {
                 continue;
             }
-            let exists = resolve(path, file).is_some_and(|file| repository.contains(&file));
-            if !exists {
+            let file = if file.is_empty() { Some(path.to_owned()) } else { resolve(path, file) };
+            let has_anchor = |file: &str| {
+                anchor.is_empty()
+                    || pages.get(file).is_none_or(|all| all.iter().any(|it| it == anchor))
+            };
+            if !file.is_some_and(|file| repository.contains(&file) && has_anchor(&file)) {
                 findings.push(Finding::new(path, line, format!("`{target}` does not exist")));
             }
         }
@@ -23,19 +30,35 @@ pub fn check(repository: &Repository) -> Vec<Finding> {
     findings
 }
 
+/// The lines outside of blocks of code, each with its number.
+fn prose_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let mut is_code = false;
+    (1..).zip(text.lines()).filter(move |(_, line)| {
+        let is_fence = line.trim_start().starts_with("```");
+        is_code ^= is_fence;
+        !is_code && !is_fence
+    })
+}
+
+/// Those that GitHub makes of the headings.
+fn anchors(text: &str) -> Vec<String> {
+    let headings = prose_lines(text)
+        .filter_map(|(_, line)| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '));
+    let is_kept = |letter: &char| letter.is_alphanumeric() || "-_ ".contains(*letter);
+    let mut seen = BTreeMap::new();
+    let anchor = |heading: &str| {
+        let words: String = heading.to_lowercase().chars().filter(is_kept).collect();
+        let before = *seen.entry(words.clone()).and_modify(|count| *count += 1).or_insert(0);
+        words.replace(' ', "-") + &if before == 0 { String::new() } else { format!("-{before}") }
+    };
+    headings.map(anchor).collect()
+}
+
 /// Line and target of `[text](target)`, `[text](target "title")` and `[name]: target`, outside of
 /// code.
 fn links(text: &str) -> Vec<(usize, String)> {
     let mut links = Vec::new();
-    let mut is_code = false;
-    for (index, line) in text.lines().enumerate() {
-        if line.trim_start().starts_with("```") {
-            is_code = !is_code;
-            continue;
-        }
-        if is_code {
-            continue;
-        }
+    for (number, line) in prose_lines(text) {
         // Every second part between backticks is code.
         let prose: String = line.split('`').step_by(2).collect::<Vec<_>>().join("`");
         let inline = prose.split("](").skip(1).filter_map(|rest| rest.split_once(')'));
@@ -43,7 +66,7 @@ fn links(text: &str) -> Vec<(usize, String)> {
         let reference = prose.strip_prefix('[').and_then(|rest| rest.split_once("]: "));
         let targets = inline.chain(reference.map(|(_, target)| target));
         let targets = targets.filter_map(|target| target.split_whitespace().next());
-        links.extend(targets.map(|target| (index + 1, target.to_owned())));
+        links.extend(targets.map(|target| (number, target.to_owned())));
     }
     links
 }
@@ -73,13 +96,17 @@ mod tests {
     use crate::repository::samples::with_files;
 
     fn check_text(text: &str) -> Vec<String> {
-        let files = [("docs/a.md", text), ("docs/b.md", ""), ("deploy/c/d.toml", "")];
+        let files = [
+            ("docs/a.md", text),
+            ("docs/b.md", "# X\n## The `bft` engine's\n## X\n```\n# code\n```"),
+            ("deploy/c/d.toml", ""),
+        ];
         check(&with_files(&files)).into_iter().map(|finding| finding.message).collect()
     }
 
     #[test]
     fn links_to_files_folders_places_and_the_web_are_allowed() {
-        let text = "[b](b.md) [b](b.md#x \"t\") [c](../deploy/c/) [h](#h) [w](https://w.org/x)\n\
+        let text = "# H\n[b](b.md) [b](b.md#x \"t\") [c](../deploy/c/) [h](#h) [w](https://w.org/x)\n\
                     [r]: ../deploy/c/d.toml\n";
         assert!(check_text(text).is_empty());
     }
@@ -91,6 +118,12 @@ mod tests {
             ["`b.txt` does not exist", "`../c` does not exist"]
         );
         assert_eq!(check_text("[r]: gone.md"), ["`gone.md` does not exist"]);
+    }
+
+    #[test]
+    fn a_link_to_a_heading_that_the_page_lacks_is_found() {
+        assert!(check_text("[b](b.md#the-bft-engines) [b](b.md#x-1)").is_empty());
+        assert_eq!(check_text("[b](b.md#code) [b](b.md#x-2) [a](#x)").len(), 3);
     }
 
     #[test]
