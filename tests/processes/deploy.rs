@@ -9,6 +9,7 @@ mod machine;
 mod machines;
 mod members;
 mod namespaces;
+mod platform;
 
 use std::collections::BTreeSet;
 use std::fs;

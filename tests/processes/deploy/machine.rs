@@ -102,6 +102,11 @@ impl Machine<'_> {
         fs::write(path, value.to_string()).expect("written");
     }
 
+    /// Since the last start of the process.
+    pub fn log(&self, role: &str) -> String {
+        fs::read_to_string(self.root().join(format!("{role}.log"))).expect("a log")
+    }
+
     pub fn stop(&mut self) {
         for (_, mut child) in self.running.drain(..) {
             child.kill().and_then(|()| child.wait()).expect("the process ends");
@@ -175,8 +180,7 @@ impl Machine<'_> {
 
     fn logs(&self) -> String {
         let last = |(role, _): &(String, Child)| {
-            let log = fs::read_to_string(self.root().join(format!("{role}.log"))).expect("a log");
-            format!("{role}: {}\n", log.lines().last().unwrap_or_default())
+            format!("{role}: {}\n", self.log(role).lines().last().unwrap_or_default())
         };
         self.running.iter().map(last).collect()
     }

@@ -18,6 +18,8 @@ const LATER: [&str; 4] = ["delta", "echo", "golf", "hotel"];
 const LOAD: &str = "until [ -e enough ]; do tributary --cluster /etc/tributary loadtest --rate 200 \
     --duration 10s --accounts 100 --merchants 10 --p99-below 50s; done";
 
+const START: &str = "sudo systemctl enable --now tributary@{shard-node,hf-aggregator,router,relay}";
+
 struct Machines(BTreeMap<&'static str, Namespace>);
 
 impl Machines {
@@ -92,12 +94,13 @@ fn machines_come_and_go_under_load_and_nothing_is_lost() {
     add(machines);
     replace_a_dead_one(machines);
     let read = add_gateway_and_observer(machines);
-    remove(machines, &read);
+    remove(machines);
     admit_an_institution(machines);
 
     fs::write(site.join("enough"), "").expect("written");
     println!("{}", load.finish());
     assert_eq!(machines.on("charlie").run("cksum /etc/tributary/*.toml"), file);
+    lose_a_router(machines, &read);
     lose_a_disk(machines);
     machines.on("alpha").says("sudo tributary machines remove golf", 0, "golf has left");
     restore(machines);
@@ -177,13 +180,12 @@ fn add_gateway_and_observer(machines: &mut Machines) -> String {
 }
 
 /// Its chains go back to machines that had them before, and still have their old data.
-fn remove(machines: &mut Machines, read: &str) {
+fn remove(machines: &mut Machines) {
     machines.on("delta").says("sudo tributary machines remove delta", 1, "this is delta");
     machines.follow("## Remove a machine", 0..1);
-    machines.on("delta").says("sudo tributary pay issuer ann 1.00", 1, "revoked");
+    machines.on("delta").says("sudo tributary pay issuer ann 1.00", 3, "revoked");
     machines.on("delta").stop();
     machines.check();
-    machines.on("golf").wait_for("its gateway serves", read);
     machines.on("alpha").says(
         "sudo tributary machines remove charlie --last-router",
         1,
@@ -196,6 +198,14 @@ fn admit_an_institution(machines: &mut Machines) {
     machines.on("hotel").says("sudo tributary accounts open hal --currency GBP", 0, "");
     machines.on("hotel").says("sudo tributary pay issuer hal 3.00", 0, "committed");
     machines.on("alpha").says("sudo tributary institutions list", 0, "hotel");
+    machines.check();
+}
+
+/// Of the routers that the gateway knew at its start, none is left.
+fn lose_a_router(machines: &mut Machines, read: &str) {
+    machines.on("alpha").stop();
+    machines.on("golf").wait_for("its gateway uses the router that came later", read);
+    machines.on("alpha").says(START, 0, "");
     machines.check();
 }
 
@@ -213,11 +223,7 @@ fn lose_a_disk(machines: &mut Machines) {
     for role in ["shard-node", "hf-aggregator"] {
         echo.says(&create(role, "replacement"), 0, "");
     }
-    echo.says(
-        "sudo systemctl enable --now tributary@{shard-node,hf-aggregator,router,relay}",
-        0,
-        "",
-    );
+    echo.says(START, 0, "");
     machines.check();
     assert!(
         machines.on("echo").log("shard-node").contains("recovery from the lost disk is complete")

@@ -1,0 +1,98 @@
+//! One institution on several machines, and what its nodes do with damaged or old files.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use super::FOUNDERS;
+use super::machine::{Machine, Site};
+use crate::cluster::wait_until;
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+fn set_up(site: &Site) -> [Machine<'_>; 3] {
+    let mut all = FOUNDERS.map(|name| site.machine(name));
+    for machine in &mut all {
+        machine.says(
+            &format!("tributary deploy init {} --address 10.20.1.10 --chains 2", machine.name),
+            0,
+            "",
+        );
+    }
+    let create = "tributary deploy create alpha.json bravo.json charlie.json --currency GBP";
+    all[0].says(&format!("{create} --institution shop"), 0, "");
+    all.iter_mut().for_each(|it| drop(it.says("tributary deploy join bundle.json --start", 0, "")));
+    all[0].says("tributary status --wait 60", 0, "");
+    all
+}
+
+#[test]
+fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
+    let site = Site::new();
+    let ([mut alpha, mut bravo, _charlie], mut delta) = (set_up(&site), site.machine("delta"));
+    alpha.says("tributary institutions list", 0, "shop 1 true 3");
+    delta.says("tributary deploy init delta --address 10.20.4.10 --join", 0, "");
+    alpha.says(
+        "tributary deploy admit delta.json --roles nodes",
+        1,
+        "run `tributary rules upgrade`",
+    );
+    alpha.says("tributary rules upgrade", 0, "");
+    alpha.says("tributary accounts open ann --currency GBP", 0, "");
+    bravo.stop();
+    bravo.says("tributary pay issuer ann 10.00", 0, "committed");
+    bravo.restart();
+
+    alpha.says("tributary deploy admit delta.json --roles shard-node", 0, "delta shard-node");
+    delta.says("tributary deploy join bundle.json", 0, "");
+    let [data, old, newer] = ["shard-node", "old", "newer"].map(|name| delta.data().join(name));
+    assert!(Command::new("cp").arg("-a").args([&data, &old]).status().expect("cp runs").success());
+    delta.says("tributary deploy join bundle.json --start", 0, "");
+    alpha.says(
+        "tributary validator replace 0 --chain 3 --node delta",
+        1,
+        "delta has no hf-aggregator",
+    );
+    alpha.says("tributary validator replace 1 --chain 1 --node delta", 0, "Its node stops it");
+    wait_until("bravo stops it", LIMIT, || {
+        bravo.log("shard-node").contains("validator 1 has left chain 1")
+    });
+    let serial = alpha.says(
+        "tributary machines set-address delta localhost",
+        0,
+        "delta shard-node localhost:",
+    );
+    assert!(!serial.contains("warning"), "{serial}");
+    let proof = delta.etc().join("topology.proof");
+    wait_until("delta has its new address", LIMIT, || {
+        fs::read_to_string(&proof).expect("a proof").contains("localhost")
+    });
+
+    delta.stop();
+    fs::rename(&data, &newer).and_then(|()| fs::rename(&old, &data)).expect("renamed");
+    delta.restart();
+    let refusal = "validator 3 of chain 1 has run, but this node has no data of it";
+    wait_until("the validator does not start empty", LIMIT, || {
+        delta.log("shard-node").contains(refusal)
+    });
+    alpha.says("tributary status", 1, refusal);
+    delta.stop();
+    fs::rename(&data, &old).and_then(|()| fs::rename(&newer, &data)).expect("renamed");
+    delta.restart();
+
+    // Bravo falls back on its first file, and learns again that its validator has left.
+    bravo.stop();
+    let proof = bravo.etc().join("topology.proof");
+    let text = fs::read_to_string(&proof).expect("a proof");
+    fs::write(&proof, text.replace("delta-shard", "delta-shart")).expect("written");
+    bravo.restart();
+    wait_until("the proof is replaced", LIMIT, || {
+        !fs::read_to_string(&proof).expect("a proof").contains("shart")
+    });
+    wait_until("bravo stops it again", LIMIT, || {
+        bravo.log("shard-node").contains("validator 1 has left chain 1")
+    });
+    alpha.says("tributary status --wait 60", 0, "");
+    alpha.says("tributary pay issuer ann 1.00", 0, "committed");
+    alpha.says("tributary books", 0, "");
+}
