@@ -147,9 +147,8 @@ pub fn unmarked_blocks(chain: ChainId, blocks: u64) {
 
 /// The gauges of a replica that has left must not keep an alert firing.
 pub fn replica_stopped(chain: ChainId) {
-    for name in ["tributary_archive_missing_blocks", "tributary_raft_is_leader"] {
-        gauge!(name, "chain" => chain.to_string()).set(0.0);
-    }
+    gauge!("tributary_archive_missing_blocks", "chain" => chain.to_string()).set(0.0);
+    gauge!("tributary_raft_is_leader", "chain" => chain.to_string()).set(0.0);
 }
 
 /// Metrics of one fetch of a snapshot.
