@@ -118,6 +118,9 @@ mod tests {
         assert!(keys(1, &[9]).derived(place(1, 3), offered[0]).is_none());
         assert_eq!(keys(1, &[]).offered("a", place(1, 3)), None);
         // Clusters depend on this derivation for as long as they run.
-        assert_eq!(offered[0].to_string(), "GOLDEN");
+        assert_eq!(
+            offered[0].to_string(),
+            "3fac20b47ad8191ee9a8b1bea0a60bc17a375266c332bfc96a443f1e77a9a04d"
+        );
     }
 }
