@@ -108,7 +108,7 @@ fn a_validator_that_never_comes_and_wrong_orders_end_in_a_sentence() {
     }
     cluster.open_market();
     for (line, code, sentence) in [
-        ("operations", 0, "validator 1 to be in topology.toml"),
+        ("operations", 0, "validator 1 to be in the topology"),
         ("validator replace 0 --chain 1", 1, "another change under way"),
         ("validator abort --chain 1", 0, "0 voting"),
         ("validator abort --chain 1", 1, "no change under way"),

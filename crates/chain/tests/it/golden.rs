@@ -321,6 +321,7 @@ fn every_variant_has_golden_bytes() {
         assert!(error.starts_with(&format!("{} is not a valid", count + 1)), "{error}");
     }
     let mut actions = [sample::actions(), sample::compliance_actions()].concat();
+    actions.sort_by_key(|action| action.to_bytes()[0]);
     actions.dedup_by_key(|action| action.to_bytes()[0]);
     check(&actions);
     check(&sample::registry_changes());
