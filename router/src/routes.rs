@@ -136,7 +136,7 @@ impl Routes {
         mut proof: Box<RoutesProof>,
         hf_chain: &ChainClient,
     ) -> Box<RoutesProof> {
-        let signed = proof.descendants.last().unwrap_or(&proof.header).validator_set;
+        let signed = proof.signed().validator_set;
         if self.genesis.validator_set(hf_chain.id()).is_some_and(|first| first.hash() != signed)
             && let Ok(answer) = hf_chain.read(Query::Validators).await
             && let AnswerValue::Validators(view) = answer.value

@@ -63,6 +63,12 @@ impl RoutesProofParts {
 }
 
 impl RoutesProof {
+    /// The header that the quorum signed.
+    #[must_use]
+    pub fn signed(&self) -> &Header {
+        self.descendants.last().unwrap_or(&self.header)
+    }
+
     /// Verifies everything from the table up to the HF chain's validators in the genesis. Returns
     /// the table. There may be a newer one.
     ///

@@ -91,7 +91,7 @@ impl TopologyProof {
     #[must_use]
     pub fn with_successions(mut self, mut all: Vec<Succession>) -> Self {
         let routes = &mut self.shape.routes;
-        let signers = routes.descendants.last().unwrap_or(&routes.header).validator_set;
+        let signers = routes.signed().validator_set;
         all.truncate(all.iter().position(|it| it.next.hash() == signers).map_or(0, |it| it + 1));
         routes.certificate.successions = all;
         self
@@ -132,10 +132,9 @@ impl TopologyProof {
         let with_added = self.shape.verify(genesis)?;
         self.verify_content()?;
         let routes = &self.shape.routes;
-        let signed = routes.descendants.last().unwrap_or(&routes.header);
         let hf_chain = genesis.hf_chain();
         let first = genesis.validator_set(hf_chain).ok_or(ProofError::UnknownChain(hf_chain))?;
-        let later = routes.certificate.verify_from(&genesis.hash(), signed, &first);
+        let later = routes.certificate.verify_from(&genesis.hash(), routes.signed(), &first);
         // A succession that the certificate does not need is not verified, and would raise the version.
         if later.map_err(ProofError::Certificate)?.len() != self.version().successions {
             return Err(ProofError::Topology);
