@@ -41,6 +41,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_types::{ChainId, InstitutionId};
 
+pub(crate) use self::merge::unusable_addresses;
 use self::stored::StoredTopology;
 use crate::address::Address;
 use crate::resolver::Resolver;

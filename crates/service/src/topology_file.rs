@@ -115,6 +115,7 @@ impl TopologyFile {
         let newer = newest.filter(|it| Some(it.version()) > self.version());
         let Some(newer) = newer else { return false };
         tracing::info!("the ledger's topology {} is in use", newer.topology.serial);
+        crate::topology::unusable_addresses(&newer.topology).for_each(|it| tracing::warn!("{it}"));
         SERIAL_IN_USE.store(newer.topology.serial, Ordering::Relaxed);
         self.proof = Some(Arc::new(newer));
         true

@@ -26,6 +26,7 @@ impl Topology<Address> {
         }
         for process in &ledger.processes {
             if self.names().all(|(_, name)| name != process.name.as_str()) {
+                // `unusable_addresses` names what is left out.
                 self.add(process);
             }
         }
@@ -84,6 +85,20 @@ impl Topology<Address> {
         rest.observers.retain(|observer| is_unlisted(&observer.name));
         rest
     }
+}
+
+/// One sentence for each address in the ledger's topology that is no host with a port. The chain checks only the characters.
+pub fn unusable_addresses(ledger: &LedgerTopology) -> impl Iterator<Item = String> + '_ {
+    ledger.processes.iter().flat_map(|process| {
+        let addresses = process.address.iter().chain([&process.http]);
+        addresses.filter_map(|address| {
+            let (name, error) = (&process.name, address.as_str().parse::<Address>().err()?);
+            Some(format!(
+                "{name} is left out of the topology, unless topology.toml lists it: {error}. \
+                 Correct that with `tributary machines set-address`"
+            ))
+        })
+    })
 }
 
 impl From<NodeRole> for ProcessKind {
@@ -171,6 +186,10 @@ mod tests {
             ["a 192.168.0.1:1 1/0 3/2", by_hand, "new new.example:1 1/3 2/1", "idle 10.0.0.5:1"];
         assert_eq!(show(&merged), expected);
         assert!(merged.uses_bft);
+        let warnings: Vec<_> = unusable_addresses(&ledger).collect();
+        assert_eq!(warnings.len(), 2, "{warnings:?}");
+        assert!(warnings[0].starts_with("garbled is left out"), "{warnings:?}");
+        assert!(warnings[0].contains("\"10.0.0.256:1\" is no address"), "{warnings:?}");
         assert_eq!(merged.clone().with_ledger(&ledger), merged);
         assert_eq!(show(&file.without_ledger(&ledger)), [by_hand]);
     }
