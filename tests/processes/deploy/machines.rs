@@ -89,6 +89,8 @@ fn machines_come_and_go_under_load_and_nothing_is_lost() {
     machines.on("bravo").says("sudo tributary accounts open bea --currency GBP", 0, "");
     machines.on("bravo").says("sudo tributary pay issuer bea 7.00", 0, "committed");
     let file = machines.on("charlie").run("cksum /etc/tributary/*.toml");
+    machines.on("alpha").says("sudo tributary certificates issue auditor early --out early", 0, "");
+    machines.on("alpha").says("sudo tributary backup new-key early.key", 0, "");
     let load = machines.on("alpha").start_job("load", LOAD);
 
     add(machines);
@@ -100,6 +102,9 @@ fn machines_come_and_go_under_load_and_nothing_is_lost() {
     fs::write(site.join("enough"), "").expect("written");
     println!("{}", load.finish());
     assert_eq!(machines.on("charlie").run("cksum /etc/tributary/*.toml"), file);
+    // This auditor's directory knows neither the new machines nor the new chain.
+    let backup = "sudo tributary --cluster early backup create early-backup --key early.key";
+    machines.on("alpha").says(backup, 0, "");
     lose_a_router(machines, &read);
     lose_a_disk(machines);
     machines.on("alpha").says("sudo tributary machines remove golf", 0, "golf has left");
@@ -183,7 +188,7 @@ fn add_gateway_and_observer(machines: &mut Machines) -> String {
 fn remove(machines: &mut Machines) {
     machines.on("delta").says("sudo tributary machines remove delta", 1, "this is delta");
     machines.follow("## Remove a machine", 0..1);
-    machines.on("delta").says("sudo tributary pay issuer ann 1.00", 3, "revoked");
+    machines.on("delta").says("sudo tributary pay issuer ann 1.00 --timeout 10s", 3, "revoked");
     machines.on("delta").stop();
     machines.check();
     machines.on("alpha").says(

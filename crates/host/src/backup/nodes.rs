@@ -86,10 +86,14 @@ impl<'a> Nodes<'a> {
     }
 
     /// The newest valid proof of the ledger's topology that the HF chain's nodes have, if it is newer.
+    /// Under a charter it descends from the anchor.
     pub async fn topology_after(&mut self, known: Option<ProofVersion>) -> Option<TopologyProof> {
         let hosts = self.topology.nodes_of(self.genesis.hf_chain()).into_iter();
         let links = hosts.map(|(_, node)| self.links.to(&node.name, node.address)).collect();
-        topology::newest(links, self.genesis, known).await.proof
+        let anchor = self.links.endpoint().trust().anchor();
+        topology::newest(links, self.genesis, known).await.proof.filter(|proof| {
+            anchor.is_none_or(|it| it.admits(&proof.validator_sets(self.genesis), proof.epoch_ms))
+        })
     }
 
     /// A signed header at this height or soon after. The caller verifies it.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::epoch::Epochs;
 use tributary_chain::{Body, Certificate, Header};
-use tributary_ledger::proof::TopologyProof;
+use tributary_ledger::proof::{ProofVersion, TopologyProof};
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
 use tributary_transport::{Credentials, Endpoint, Trust};
@@ -61,15 +61,40 @@ pub fn take(
         tracing::warn!("replaced files stay for now: {error}");
         Swept::new()
     });
+    with_nodes(genesis, topology, credentials, async |nodes| {
+        let manifest = extend(backup, nodes, genesis, before, &swept, credentials.trust()).await?;
+        nodes.tell_backed_up(&manifest).join_all().await;
+        Ok(manifest)
+    })
+}
+
+/// Asks the HF chain's nodes in `topology` for a proof of the ledger's topology that is newer than `known`.
+/// [`take`] finds only the nodes that it is given. Call it outside of a runtime.
+///
+/// # Errors
+/// [`BackupError`] if this process can open no connection at all.
+pub fn newer_topology(
+    genesis: &Genesis,
+    topology: &Topology,
+    credentials: &Credentials,
+    known: Option<ProofVersion>,
+) -> Result<Option<TopologyProof>, BackupError> {
+    with_nodes(genesis, topology, credentials, async |nodes| Ok(nodes.topology_after(known).await))
+}
+
+fn with_nodes<T>(
+    genesis: &Genesis,
+    topology: &Topology,
+    credentials: &Credentials,
+    work: impl AsyncFnOnce(&mut Nodes<'_>) -> Result<T, BackupError>,
+) -> Result<T, BackupError> {
     credentials.trust().follow(genesis);
     let runtime = tributary_service::runtime::builder().build().map_err(system)?;
     runtime.block_on(async {
         let endpoint = Endpoint::client(credentials).map_err(system)?;
-        let nodes = &mut Nodes::new(genesis, topology, endpoint.clone());
-        let manifest = extend(backup, nodes, genesis, before, &swept, credentials.trust()).await?;
-        nodes.tell_backed_up(&manifest).join_all().await;
+        let done = work(&mut Nodes::new(genesis, topology, endpoint.clone())).await;
         endpoint.close().await;
-        Ok(manifest)
+        done
     })
 }
 
