@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use tributary_ledger::rules_version::RULES_MAX;
 
 use crate::profile::{PROFILES, Profile};
 use crate::run::{Report, run};
@@ -59,6 +60,9 @@ struct Args {
     /// Whether every chain gets the newest rules; in half of the runs unless given.
     #[arg(long)]
     upgrades: Option<bool>,
+    /// The version of the rules in the genesis, such as 7 for release 0.2. It implies upgrades.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=RULES_MAX), conflicts_with_all = ["restores", "lean"])]
+    first_rules: Option<u64>,
     /// Whether an operator adds chains, moves slots and changes validators; in a quarter of the runs
     /// with upgrades unless given. It implies upgrades.
     #[arg(long)]
@@ -124,6 +128,7 @@ pub fn main() -> ExitCode {
         profile: args.faults.as_deref().and_then(Profile::named),
         faulty_ms: args.virtual_time.map(|seconds| seconds * 1_000),
         upgrades: args.upgrades,
+        first_rules: args.first_rules,
         growth: args.growth,
         sealing: args.sealing,
         charter: args.charter,

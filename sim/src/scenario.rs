@@ -139,6 +139,8 @@ pub struct Overrides {
     pub profile: Option<Profile>,
     pub faulty_ms: Option<u64>,
     pub upgrades: Option<bool>,
+    /// The version of the rules in the genesis. It implies upgrades.
+    pub first_rules: Option<u64>,
     pub growth: Option<bool>,
     pub sealing: Option<bool>,
     /// Adopt a charter. It implies upgrades, and excludes a restore.
@@ -168,6 +170,7 @@ impl Overrides {
             || self.clearing
             || self.policies
             || self.exchanges
+            || self.first_rules.is_some()
             || self.engine != Engine::Raft
     }
 }
@@ -242,7 +245,12 @@ impl Scenario {
         let scenario = if given.lean { scenario.into_lean(given) } else { scenario };
         let restores = given.restores && !growth && !sealing && !given.charter;
         let scenario = if restores { scenario.with_restore() } else { scenario };
-        scenario.with_engine(given).near_midnight().with_early_dealers()
+        scenario.with_engine(given).near_midnight().with_early_dealers().with_first_rules(given)
+    }
+
+    fn with_first_rules(mut self, given: &Overrides) -> Self {
+        self.parameters.rules = given.first_rules.unwrap_or(self.parameters.rules);
+        self
     }
 
     /// The backup is early, because two branches of the run repeat all that comes before it.
@@ -298,6 +306,9 @@ impl Scenario {
             if let Some(is_on) = is_on {
                 command.push_str(&format!(" --{name} {is_on}"));
             }
+        }
+        if let Some(version) = given.first_rules {
+            command.push_str(&format!(" --first-rules {version}"));
         }
         if let Some(calm) = given.calm {
             command.push_str(&format!(" --calm {calm}"));

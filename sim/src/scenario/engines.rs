@@ -97,6 +97,9 @@ impl Scenario {
                 "a run with a switch and a restore needs 4 replicas, not {replicas}"
             ));
         }
+        if self.engine == Engine::Bft && self.parameters.rules != RULES_MAX {
+            return Err("a chain with older rules gets BFT only by `--engine switch`".to_owned());
+        }
         if self.is_lean() && (!self.has_bft() || self.profile.name == "links") {
             return Err(
                 "a lean run needs the engine bft or switch, and other faults than links".to_owned()

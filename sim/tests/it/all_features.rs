@@ -1,0 +1,48 @@
+//! A cluster begins under the rules of release 0.2, is upgraded during the faults, and then has all
+//! features at once.
+
+use tributary_sim::run::run;
+use tributary_sim::scenario::{Engine, Overrides, Scenario};
+
+/// A line of the tally for each feature.
+const LINES: [&str; 7] = [
+    "rules: upgraded from 7",
+    "charter: adopted",
+    "clearing: within the share",
+    "exchange: one quote",
+    "orders: customer blocked",
+    "growth: account moved",
+    "sealed: a key answers",
+];
+
+fn check(engine: Engine, seed: u64, further_lines: &[&str]) {
+    let given = Overrides {
+        engine,
+        first_rules: Some(7),
+        growth: Some(true),
+        sealing: Some(true),
+        charter: true,
+        clearing: true,
+        policies: true,
+        exchanges: true,
+        chains: Some(3),
+        faulty_ms: Some(30_000),
+        ..Overrides::default()
+    };
+    let scenario = Scenario::draw(seed, &given);
+    let (report, command) = (run(&scenario, false).unwrap(), scenario.command(&given));
+    assert_eq!(report.failure, None, "{command}");
+    let never: Vec<_> =
+        LINES.iter().chain(further_lines).filter(|line| report.tally.of(line) == 0).collect();
+    assert!(never.is_empty(), "{command} never reaches {never:?}");
+}
+
+#[test]
+fn under_raft() {
+    check(Engine::Raft, 1, &[]);
+}
+
+#[test]
+fn with_a_switch_to_bft() {
+    check(Engine::Switch, 3, &["bft: block"]);
+}
