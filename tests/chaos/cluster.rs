@@ -30,14 +30,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates a cluster from the programs in a folder, and starts it.
-    pub fn up(
-        programs: &Path,
-        engine: Engine,
-        chains: u16,
-        has_shortcuts: bool,
-        has_old_rules: bool,
-    ) -> Result<Self> {
+    /// Copies the program in a folder. The cluster's directory does not exist yet.
+    pub fn new(programs: &Path, engine: Engine) -> Result<Self> {
         let scratch = tempfile::tempdir()?;
         let from = programs.join("tributary");
         std::fs::copy(&from, scratch.path().join("tributary"))
@@ -47,21 +41,33 @@ impl Cluster {
             Some(library) => clocks::wrap(scratch.path(), library)?,
             None => eprintln!("no clock offsets: libfaketime is not installed"),
         }
-        let cluster =
-            Self { scratch, confined: None, engine, is_kept: false, has_clocks: library.is_some() };
+        Ok(Self { scratch, confined: None, engine, is_kept: false, has_clocks: library.is_some() })
+    }
+
+    /// Creates a new cluster, and starts it.
+    pub fn create(&self, chains: u16, has_shortcuts: bool, has_old_rules: bool) -> Result<()> {
         let options = [(!has_shortcuts, "--no-shortcuts"), (has_old_rules, "--old-rules")];
         let options = options.into_iter().filter_map(|(is_set, option)| is_set.then_some(option));
-        cluster.tributary(
+        self.tributary(
             &["up", "--chains", &chains.to_string()]
                 .into_iter()
                 .chain(options)
-                .chain(engine.option())
+                .chain(self.engine.option())
                 .collect::<Vec<_>>(),
-        )?;
-        for node in cluster.topology().nodes.iter().filter(|_| cluster.has_clocks) {
-            clocks::check(cluster.pid(&node.name).context("a node does not run")?)?;
+        )
+    }
+
+    /// Fails if the clock of a running node could not be changed, although it should.
+    pub fn check_clocks(&self) -> Result<()> {
+        for node in self.topology().nodes.iter().filter(|_| self.has_clocks) {
+            clocks::check(self.pid(&node.name).context("a node does not run")?)?;
         }
-        Ok(cluster)
+        Ok(())
+    }
+
+    /// The file with the settings of a process.
+    pub fn config(&self, name: &str) -> PathBuf {
+        self.directory().join(name).join("config.toml")
     }
 
     /// The names and addresses of the processes now. Empty if the cluster was not created.
@@ -96,6 +102,11 @@ impl Cluster {
         let output = output.context("tributary does not start")?;
         ensure!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
         Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// The same, for output in JSON.
+    pub fn json(&self, line: &str) -> Result<serde_json::Value> {
+        Ok(serde_json::from_str(&self.run(&format!("--output json {line}"))?)?)
     }
 
     /// Starts the processes that do not run, and waits until all are ready.
@@ -135,10 +146,7 @@ impl Cluster {
 
     /// Names of all processes.
     pub fn processes(&self) -> Vec<String> {
-        let Topology { nodes, routers, relays, .. } = &self.topology();
-        let nodes = nodes.iter().map(|node| node.name.clone());
-        let routers = routers.iter().map(|router| router.name.clone());
-        nodes.chain(routers).chain(relays.iter().map(|relay| relay.name.clone())).collect()
+        self.topology().names().map(|(_, name)| name.to_owned()).collect()
     }
 
     /// The validators on these processes. Routers and relays have none.

@@ -1,12 +1,12 @@
 //! Runs an operator's commands. It kills some of them, and repeats each until it succeeds.
 
 use std::ops::Range;
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
+use tempfile::NamedTempFile;
 
 use crate::cluster::Cluster;
 use crate::workload::Log;
@@ -31,9 +31,16 @@ pub struct Commands<'a> {
     pub random: SmallRng,
 }
 
+/// A command that has succeeded.
+pub struct Repeated {
+    /// How often it was started.
+    pub started: u64,
+    /// The standard output of its last run.
+    pub printed: String,
+}
+
 impl Commands<'_> {
-    /// Returns how often the command was started.
-    pub fn repeat(&mut self, line: &str, kills: &Kills, deadline: Instant) -> Result<u64> {
+    pub fn repeat(&mut self, line: &str, kills: &Kills, deadline: Instant) -> Result<Repeated> {
         self.log.note("operator", line);
         let mut started = 0;
         loop {
@@ -41,26 +48,32 @@ impl Commands<'_> {
             let early = Duration::from_millis(self.random.random_range(kills.after_ms.clone()));
             let end = if is_killed { Instant::now() + early } else { deadline };
             started += 1;
-            let Some(reason) = self.attempt(line, end)? else { return Ok(started) };
+            let reason = match self.attempt(line, end)? {
+                Ok(printed) => return Ok(Repeated { started, printed }),
+                Err(reason) => reason,
+            };
             ensure!(Instant::now() < deadline, "`{line}` does not succeed: {reason}");
             self.log.note("repeated", &format!("{line}: {reason}"));
             std::thread::sleep(POLL);
         }
     }
 
-    /// Runs a command, at most until `end`. Returns why it did not succeed.
-    pub fn attempt(&self, line: &str, end: Instant) -> Result<Option<String>> {
-        let said = tempfile::NamedTempFile::new()?;
+    /// Runs a command, at most until `end`. Returns what it has printed, or why it did not succeed.
+    pub fn attempt(&self, line: &str, end: Instant) -> Result<Result<String, String>> {
+        let (printed, said) = (NamedTempFile::new()?, NamedTempFile::new()?);
         let mut command = self.cluster.command();
-        command.args(line.split(' ')).stdout(Stdio::null()).stderr(said.reopen()?);
+        command.args(line.split(' ')).stdout(printed.reopen()?).stderr(said.reopen()?);
         let mut child = command.spawn().context("tributary does not start")?;
         while child.try_wait()?.is_none() && Instant::now() < end {
             std::thread::sleep(POLL.min(end.saturating_duration_since(Instant::now())));
         }
         child.kill()?;
         let status = child.wait()?;
+        if status.success() {
+            return Ok(Ok(std::fs::read_to_string(printed.path())?));
+        }
         let said = std::fs::read_to_string(said.path())?;
         let last = said.lines().rfind(|line| line.starts_with("error")).or(said.lines().last());
-        Ok((!status.success()).then(|| format!("{status} {}", last.unwrap_or_default())))
+        Ok(Err(format!("{status} {}", last.unwrap_or_default())))
     }
 }

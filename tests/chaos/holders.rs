@@ -1,9 +1,8 @@
 //! The holders of further certificates: a second institution and an auditor, each with a router of
 //! its own, and merchants. The nemesis does not kill these routers.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Child;
 
 use anyhow::{Context, Result};
 use tributary_client::{Client, ClientConfig, InstitutionId};
@@ -11,9 +10,13 @@ use tributary_testnet::reserve_address;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
+use crate::background::Background;
 use crate::cluster::Cluster;
 
-const INSTITUTION: &str = "bravo";
+/// The name of the second institution, and of its folder.
+pub const INSTITUTION: &str = "bravo";
+pub const AUDITOR: &str = "anna";
+pub const AUDITOR_FOLDER: &str = "auditor";
 const NUMBER: u32 = 2;
 const VALIDITY_DAYS: u32 = 365;
 
@@ -21,7 +24,7 @@ const VALIDITY_DAYS: u32 = 365;
 pub struct OwnRouter {
     /// It has `router.toml` and `client.toml`.
     pub folder: PathBuf,
-    child: Child,
+    _process: Background,
 }
 
 /// A router's own copy of the cluster's topology.
@@ -46,7 +49,7 @@ impl TopologyCopy {
 
 impl OwnRouter {
     pub fn of_auditor(cluster: &Cluster) -> Result<(Self, TopologyCopy)> {
-        let folder = issue(cluster, "auditor anna", "auditor")?;
+        let folder = issue(cluster, &format!("auditor {AUDITOR}"), AUDITOR_FOLDER)?;
         Self::start(cluster, TopologyCopy { folder, entry: String::new() })
     }
 
@@ -85,18 +88,9 @@ impl OwnRouter {
     fn start(cluster: &Cluster, copy: TopologyCopy) -> Result<(Self, TopologyCopy)> {
         copy.refresh()?;
         let (folder, mut command) = (copy.folder.clone(), cluster.command());
-        let log = File::create(folder.join("router.log"))?;
         command.args(["run", "router", "--config"]).arg(folder.join("router.toml"));
-        let child = command.stdout(log.try_clone()?).stderr(log).spawn()?;
-        Ok((Self { folder, child }, copy))
-    }
-}
-
-impl Drop for OwnRouter {
-    fn drop(&mut self) {
-        if let Err(error) = self.child.kill().and_then(|()| self.child.wait()) {
-            eprintln!("the router in {} does not end: {error}", self.folder.display());
-        }
+        let process = Background::start(&mut command, &folder.join("router.log"))?;
+        Ok((Self { folder, _process: process }, copy))
     }
 }
 

@@ -3,13 +3,13 @@
 //!
 //! ```text
 //! chaos [--minutes M | --seconds S] [--seed N] [--chains N] [--calm N] [--shortcuts] [--operator]
-//!       [--upgrade | --engine bft]
+//!       [--features] [--upgrade | --engine bft] [--stored DIR]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
 //!     processes ◀── nemesis  └── final state of the cluster
 //!         ▲
-//!  operator, upgrade, revocations
+//!  operator, upgrade, revocations, features
 //! ```
 //!
 //! The seed chooses the faults and payments, but not their exact timing, so a run cannot be
@@ -19,6 +19,7 @@ mod block_time;
 mod checker;
 mod history;
 
+mod background;
 mod checkouts;
 mod clocks;
 mod cluster;
@@ -27,12 +28,14 @@ mod cuts;
 mod disk;
 mod ending;
 mod faults;
+mod features;
 mod holders;
 mod nemesis;
 mod operator;
 mod packets;
 mod revocations;
 mod rights;
+mod stored;
 mod system;
 mod twin;
 mod upgrade;
@@ -58,11 +61,13 @@ use checker::Violation;
 use cluster::Cluster;
 use commands::Commands;
 use faults::Fault;
+use features::Features;
 use history::{Answer, FaultCount, History, Right};
 use nemesis::Nemesis;
 use operator::{Operator, Work};
 use revocations::Revocations;
 use rights::Rights;
+use stored::StoredMerchants;
 use system::Network;
 use workload::{Log, Parties};
 
@@ -106,6 +111,12 @@ struct Arguments {
     /// raft, or bft: four validators, of which one runs twice
     #[arg(long, default_value_t, conflicts_with = "upgrade")]
     engine: EngineKind,
+    /// Also use a charter, clearing, policies, exchanges, an observer, a backup, a gateway and more
+    #[arg(long, conflicts_with = "upgrade")]
+    features: bool,
+    /// Begin with a copy of this stopped local cluster, such as one of an earlier release
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["upgrade", "chains"])]
+    stored: Option<PathBuf>,
     /// The folder of the programs [default: that of this program]
     #[arg(long)]
     programs: Option<PathBuf>,
@@ -131,16 +142,14 @@ fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
     let programs = arguments.programs.as_ref().unwrap_or(&beside);
     let has_shortcuts = arguments.shortcuts || network.is_none();
     let engine = if arguments.engine.is_raft() { Engine::Raft } else { Engine::Bft };
-    let mut cluster =
-        Cluster::up(programs, engine, arguments.chains, has_shortcuts, arguments.upgrade)?;
-    if network.is_some() {
-        cluster.stop()?;
-        if let Err(error) = cluster.confine(CONFINED_NODE) {
-            eprintln!("no full disks: {error:#}");
+    let mut cluster = Cluster::new(programs, engine)?;
+    let outcome = set_up(&mut cluster, arguments, network, has_shortcuts).and_then(|stored| {
+        let violations = disturb(&cluster, arguments, network.filter(|_| !has_shortcuts))?;
+        if let Some(stored) = stored {
+            println!("stored merchants: {}", stored.check(&cluster).context("violated")?);
         }
-        cluster.start()?;
-    }
-    let outcome = disturb(&cluster, arguments, network.filter(|_| !has_shortcuts));
+        Ok(violations)
+    });
     if !matches!(outcome, Ok(0)) {
         eprintln!(
             "{}\nthe cluster's directory is kept: {}",
@@ -149,6 +158,30 @@ fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
         );
     }
     outcome
+}
+
+/// Starts the cluster. Returns its merchants, if it is a stored one.
+fn set_up(
+    cluster: &mut Cluster,
+    arguments: &Arguments,
+    network: Option<Network>,
+    has_shortcuts: bool,
+) -> Result<Option<StoredMerchants>> {
+    let stored = match &arguments.stored {
+        Some(directory) => Some(stored::open(cluster, directory, has_shortcuts)?),
+        None => {
+            cluster.create(arguments.chains, has_shortcuts, arguments.upgrade).map(|()| None)?
+        }
+    };
+    cluster.check_clocks()?;
+    cluster.stop()?;
+    if network.is_some()
+        && let Err(error) = cluster.confine(CONFINED_NODE)
+    {
+        eprintln!("no full disks: {error:#}");
+    }
+    if arguments.features { features::start_cluster(cluster) } else { cluster.start() }?;
+    Ok(stored)
 }
 
 impl Arguments {
@@ -168,7 +201,10 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
         log.set_upgraded(0);
     }
     let shops = runtime.block_on(checkouts::start(&clients, &log))?;
-    let rights = runtime.block_on(Rights::start(cluster, &clients[0], &parties, &log, seed))?;
+    let mut rights = runtime.block_on(Rights::start(cluster, &clients[0], &parties, &log, seed))?;
+    let first = &clients[0].genesis().institutions[0].name;
+    let features = arguments.features.then(|| Features::start(cluster, &first.to_string()));
+    let features = features.transpose().context("the features cannot be turned on")?;
     let mut tasks = {
         let _inside = runtime.enter();
         workload::start(&clients, &parties, &log, seed)
@@ -176,8 +212,8 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     let is_over = AtomicBool::new(false);
     let mut nemesis = Nemesis::new(cluster, &log, seed, network, &is_over);
     let faults = || run_for(arguments.length(), &mut nemesis, &is_over);
-    let work =
-        operate(cluster, arguments, (&clients[0], runtime.handle()), &parties, &log, faults)?;
+    let (client, all) = ((&clients[0], runtime.handle()), (&parties, features.as_ref()));
+    let work = operate(cluster, arguments, client, all, &log, faults)?;
     runtime.block_on(async { while tasks.join_next().await.is_some() {} });
     runtime.block_on(rights.finish(HEALED_WITHIN))?;
     let checkouts: Result<u128> = runtime.block_on(shops.join_all()).into_iter().sum();
@@ -200,6 +236,10 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     }
     concluded?;
     println!("checkouts: {}", checkouts.context("violated")?);
+    if let Some(features) = features {
+        features.check(work.rounds).context("violated")?;
+        println!("rounds of features: {}", work.rounds);
+    }
     if twin.is_some() {
         let chains: Vec<_> =
             client.genesis().routes.user_chains().iter().map(|it| it.get()).collect();
@@ -217,17 +257,17 @@ fn operate(
     cluster: &Cluster,
     arguments: &Arguments,
     (client, runtime): (&Client, &Handle),
-    parties: &Parties,
+    (parties, features): (&Parties, Option<&Features<'_>>),
     log: &Log,
     faults: impl FnOnce(),
 ) -> Result<Work> {
     let (length, mut random) = (arguments.length(), SmallRng::seed_from_u64(!arguments.seed));
-    let [ordering, upgrading, commands] =
-        [(); 3].map(|()| Commands { cluster, log, random: SmallRng::from_rng(&mut random) });
+    let [ordering, upgrading, commands, using] =
+        [(); 4].map(|()| Commands { cluster, log, random: SmallRng::from_rng(&mut random) });
     let mut operator = Operator::new(ordering, (client.clone(), runtime.clone()), &parties.payers);
     let merchant = parties.merchants[0];
     let revocations = Revocations { commands, runtime: runtime.clone(), merchant, length };
-    let (recovered, operated, revoked) = std::thread::scope(|scope| {
+    let (recovered, operated, revoked, rounds) = std::thread::scope(|scope| {
         let operating = scope.spawn(|| {
             if arguments.upgrade {
                 operator.work.upgrade_commands = upgrade::run(upgrading, length)?;
@@ -235,14 +275,16 @@ fn operate(
             if arguments.operator { operator.run() } else { Ok(()) }
         });
         let revoking = scope.spawn(|| revocations.run());
+        let using = scope.spawn(|| features.map_or(Ok(0), |it| it.run(using, length)));
         faults();
         log.stop.store(true, Ordering::Relaxed);
-        (cluster.start(), operating.join(), revoking.join())
+        (cluster.start(), operating.join(), revoking.join(), using.join())
     });
     recovered.context("the cluster does not recover from the faults")?;
     operated.expect("the operator panicked").context("violated")?;
     let revoked = revoked.expect("a revocation panicked").context("violated")?;
-    Ok(Work { revoked, ..operator.work })
+    let rounds = rounds.expect("a round of features panicked").context("violated")?;
+    Ok(Work { revoked, rounds, ..operator.work })
 }
 
 fn run_for(length: Duration, nemesis: &mut Nemesis<'_>, is_over: &AtomicBool) {

@@ -45,6 +45,8 @@ pub struct Work {
     pub completed: BTreeMap<Order, u64>,
     /// How often `rules upgrade` was started.
     pub upgrade_commands: u64,
+    /// The rounds that have used every feature.
+    pub rounds: u64,
     /// Number of certificates.
     pub revoked: usize,
     /// For each payer.

@@ -125,11 +125,11 @@ impl Rights {
     }
 
     /// After the faults, every reader makes every request once more, and must get a reply.
-    pub async fn finish(mut self, deadline: Duration) -> Result<()> {
+    pub async fn finish(&mut self, deadline: Duration) -> Result<()> {
         while let Some(ended) = self.tasks.try_join_next() {
             ended??;
         }
-        for mut prober in self.probers {
+        for prober in &mut self.probers {
             prober.client = prober.client.with_deadline(deadline);
             for purchase in prober.purchases {
                 for request in REQUESTS {

@@ -1,7 +1,7 @@
 //! Under BFT, one node runs twice with the same keys during all other faults. It must be found out,
 //! and no other validator may be accused.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::Value;
 use tributary_liar::Liar;
 
@@ -19,8 +19,7 @@ pub fn start(cluster: &Cluster) -> Result<Liar> {
 
 /// Returns the number of double signatures that the nodes keep: one of each kind on a chain.
 pub fn check_evidence(cluster: &Cluster, user_chains: &[u16]) -> Result<usize> {
-    let listed = cluster.run("--output json evidence list")?;
-    let evidence: Vec<Value> = serde_json::from_str(&listed).context("the list of evidence")?;
+    let evidence: Vec<Value> = serde_json::from_value(cluster.json("evidence list")?)?;
     ensure!(!evidence.is_empty(), "no node has evidence against the twins");
     for found in &evidence {
         let is_twin = found["validator"] == NODE_NUMBER - 1

@@ -19,10 +19,8 @@ const WITHIN_MIN: Duration = Duration::from_secs(300);
 pub fn run(mut commands: Commands<'_>, length: Duration) -> Result<u64> {
     std::thread::sleep(length.min(LENGTH_MAX).mul_f64(commands.random.random_range(0.1..0.2)));
     commands.log.has_upgrade_begun.store(true, Ordering::SeqCst);
-    let started = commands.repeat(LINE, &Kills::MOST, Instant::now() + WITHIN_MIN.max(length / 2));
-    if started.is_ok() {
-        commands.log.note("done", LINE);
-        commands.log.set_upgraded(commands.log.now());
-    }
-    started
+    let done = commands.repeat(LINE, &Kills::MOST, Instant::now() + WITHIN_MIN.max(length / 2))?;
+    commands.log.note("done", LINE);
+    commands.log.set_upgraded(commands.log.now());
+    Ok(done.started)
 }

@@ -37,6 +37,33 @@ fn twenty_seconds_of_chaos_violate_no_rule_over_unix_sockets_with_an_operator() 
     assert_eq!(network_fault_count(&left_out), NETWORK_FAULTS.len(), "{shown}");
 }
 
+mod long {
+    use super::{needs, run, value};
+    use crate::cluster::{scratch, shown};
+    use crate::versions::release::{SECOND, unpack};
+
+    fn check(options: &[&str]) {
+        let Some(archive) = needs::shared(&format!("releases/{SECOND}-data.tgz")) else { return };
+        let files = scratch();
+        unpack(&archive, files.path());
+        let stored = files.path().join(format!("{SECOND}-data/cluster"));
+        let (said, _) =
+            run(&[&["--features", "--calm", "6", "--stored", shown(&stored)], options].concat());
+        assert!(value(&said, "rounds of features").is_some_and(|it| it != "0"), "{said}");
+        assert_eq!(value(&said, "stored merchants"), Some("62"), "{said}");
+    }
+
+    #[test]
+    fn a_cluster_of_the_second_release_has_all_features_under_raft() {
+        check(&["--operator"]);
+    }
+
+    #[test]
+    fn a_cluster_of_the_second_release_has_all_features_under_bft() {
+        check(&["--engine", "bft"]);
+    }
+}
+
 /// Returns the output, and the faults that were left out.
 fn run(options: &[&str]) -> (String, Vec<String>) {
     let chaos = program().with_file_name("chaos");

@@ -19,7 +19,7 @@
 mod gateway;
 mod load;
 mod mixed;
-mod release;
+pub mod release;
 mod terms;
 
 mod bft;

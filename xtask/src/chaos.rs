@@ -1,6 +1,8 @@
 //! `cargo xtask chaos`: builds all programs and starts `chaos` of `tests/`. That injects faults
 //! into a cluster under load and checks what its clients saw.
 
+use std::path::PathBuf;
+
 use anyhow::Result;
 use clap::Args;
 
@@ -39,6 +41,12 @@ pub struct Options {
     /// With bft, chains have four validators, and one node runs twice with the same keys [default: raft]
     #[arg(long, value_parser = ["raft", "bft"], conflicts_with = "upgrade")]
     engine: Option<String>,
+    /// Also use a charter, clearing, policies, exchanges, an observer, a backup, a gateway and more
+    #[arg(long, conflicts_with = "upgrade")]
+    features: bool,
+    /// Begin with a copy of this stopped local cluster, such as one of an earlier release
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["upgrade", "chains"])]
+    stored: Option<PathBuf>,
 }
 
 /// Builds and runs `chaos`. Fails if the cluster does not recover or a check fails.
@@ -49,10 +57,14 @@ pub fn run(options: &Options) -> Result<()> {
     let mut chaos = command::program(target_dir()?.join("release").join("chaos"));
     chaos
         .args(["--minutes", &minutes, "--seed", &seed, "--calm", &options.calm.to_string()])
-        .args(["--chains", &options.chains.to_string()])
+        .args(options.features.then_some("--features"))
         .args(options.engine.iter().flat_map(|engine| ["--engine", engine]))
         .args(options.operator.then_some("--operator"))
         .args(options.upgrade.then_some("--upgrade"));
+    match &options.stored {
+        Some(directory) => chaos.arg("--stored").arg(std::path::absolute(directory)?),
+        None => chaos.args(["--chains", &options.chains.to_string()]),
+    };
     command::run(if options.shortcuts { chaos.arg("--shortcuts") } else { &mut chaos })
 }
 
