@@ -3,6 +3,8 @@
 //! The ledger says which processes and replicas there are. The file has the last word on addresses,
 //! and adds what the ledger has never listed. What the ledger has removed does not count in the file.
 
+use std::collections::BTreeMap;
+
 use tributary_chain::topology::{LedgerTopology, ListedAddress, ListedProcess, ProcessKind};
 
 use super::{NodeEntry, NodeRole, ObserverEntry, RelayEntry, ReplicaPlace, RouterEntry, Topology};
@@ -21,8 +23,16 @@ impl Topology<Address> {
         self.routers.retain(|router| counts(&router.name, ProcessKind::Router));
         self.relays.retain(|relay| counts(&relay.name, ProcessKind::Relay));
         self.observers.retain(|observer| counts(&observer.name, ProcessKind::Observer));
-        for node in &mut self.nodes {
-            node.replicas.retain(|it| !ledger.removed_replicas.contains(&(it.chain, it.validator)));
+        let listed: BTreeMap<_, _> = ledger
+            .replicas()
+            .map(|(node, it)| ((it.chain, it.validator), node.name.as_str()))
+            .collect();
+        for NodeEntry { name, replicas, .. } in &mut self.nodes {
+            replicas.retain(|it| {
+                let place = (it.chain, it.validator);
+                let is_elsewhere = listed.get(&place).is_some_and(|node| node != name);
+                !is_elsewhere && !ledger.removed_replicas.contains(&place)
+            });
         }
         for process in &ledger.processes {
             if self.names().all(|(_, name)| name != process.name.as_str()) {
@@ -135,7 +145,8 @@ mod tests {
         role = "shard-node"
         address = "10.0.0.3:1"
         http = "10.0.0.3:2"
-        replicas = [{ chain = 1, validator = 4 }]
+        # The ledger has given validator 1 of chain 2 to another node.
+        replicas = [{ chain = 1, validator = 4 }, { chain = 2, validator = 1 }]
     "#;
 
     fn node(name: &str, host: &str, replicas: &[(u16, u16)]) -> ListedProcess {
