@@ -151,9 +151,9 @@ impl ReplicaStarter {
         let restored = self.storage.restored(chain)?;
         let is_empty = restored.checkpoint.is_none() && restored.log.entries.is_empty();
         let is_configured = self.checked.keys.configured(hosted.place).is_some();
-        let may_have_run =
-            hosted.needs_data || !is_configured && data_dir::has_unknown_chains(&config.data_dir)?;
-        if may_have_run && is_empty && !restored.recovering_lost_disk {
+        // A database can outlast the disk of the log, which had the votes.
+        let may_lack_votes = !is_configured && data_dir::has_unknown_chains(&config.data_dir)?;
+        if (may_lack_votes || hosted.needs_data && is_empty) && !restored.recovering_lost_disk {
             return Ok(None);
         }
         let saved = restored.checkpoint.as_ref().map(|checkpoint| checkpoint.header.clone());
