@@ -230,12 +230,12 @@ fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {
     let ClientConfig { credentials, genesis, .. } = auditor(layout)?;
     let stored = StoredTopology::of(&layout.topology());
-    let (nodes, known) =
-        (topology(layout, Topology::load)?, stored.newest().map(|it| it.version()));
-    if let Some(newer) = backup::newer_topology(&genesis, &nodes, &credentials, known)?
-        && let Err(error) = stored.store(&newer, &genesis)
-    {
-        tell(&format!("warning: the backup uses the nodes of an older topology: {error}"));
+    let (nodes, known) = (topology(layout, Topology::load)?, stored.newest());
+    let learnt = backup::newer_topology(&genesis, &nodes, &credentials, known.as_ref())
+        .map_err(anyhow::Error::from)
+        .and_then(|newer| Ok(newer.iter().try_for_each(|it| stored.store(it, &genesis))?));
+    if let Err(error) = learnt {
+        tell(&format!("warning: the backup asks the nodes of the last known topology: {error}"));
     }
     Ok(backup::take(backup, &genesis, &topology(layout, Topology::load)?, &credentials)?)
 }

@@ -10,18 +10,18 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tributary_chain::epoch::Epochs;
 use tributary_chain::succession::Succession;
-use tributary_ledger::proof::BlockProof;
-use tributary_ledger::proof::{ProofVersion, TopologyProof};
+use tributary_ledger::proof::{BlockProof, TopologyProof};
 use tributary_ledger::{EpochsView, Genesis, ShapeProof};
 use tributary_service::Topology;
-use tributary_transport::topology;
+use tributary_service::topology::stored::check_signers;
+use tributary_transport::topology::{self, Newest};
 use tributary_transport::witnesses::confirm_unless_raft;
 use tributary_transport::{Endpoint, NodeLinks, PeerLink, RequestError};
 use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 
-use super::{BackupError, Manifest, Tip};
+use super::{BackupError, Manifest, Tip, system};
 use crate::archive::verify::{ChainRules, ValidatorSets};
 
 /// Longer than a node waits for a certificate.
@@ -85,15 +85,41 @@ impl<'a> Nodes<'a> {
         Ok(proof)
     }
 
-    /// The newest valid proof of the ledger's topology that the HF chain's nodes have, if it is newer.
-    /// Under a charter it descends from the anchor.
-    pub async fn topology_after(&mut self, known: Option<ProofVersion>) -> Option<TopologyProof> {
-        let hosts = self.topology.nodes_of(self.genesis.hf_chain()).into_iter();
-        let links = hosts.map(|(_, node)| self.links.to(&node.name, node.address)).collect();
-        let anchor = self.links.endpoint().trust().anchor();
-        topology::newest(links, self.genesis, known).await.proof.filter(|proof| {
-            anchor.is_none_or(|it| it.admits(&proof.validator_sets(self.genesis), proof.epoch_ms))
-        })
+    /// The newest proof of the ledger's topology that the HF chain's nodes have, if it is newer. The signers of
+    /// `known` or their successors must have signed it, and under a charter it descends from the anchor.
+    /// A node that sends another proof counts as silent.
+    ///
+    /// # Errors
+    /// [`BackupError::Unavailable`] if all are silent. The file may name former validators, so no majority is needed.
+    pub async fn topology_after(
+        &mut self,
+        known: Option<&TopologyProof>,
+    ) -> Result<Option<TopologyProof>, BackupError> {
+        let (genesis, anchor) = (self.genesis, self.links.endpoint().trust().anchor());
+        let (chain, version) = (genesis.hf_chain(), known.map(TopologyProof::version));
+        let counts = |proof: &TopologyProof| {
+            anchor.is_none_or(|it| it.admits(&proof.validator_sets(genesis), proof.epoch_ms))
+                && known.is_none_or(|known| check_signers(known, proof, genesis).is_ok())
+        };
+        let mut asking = JoinSet::new();
+        for (_, node) in self.topology.nodes_of(chain) {
+            let (link, genesis) = (self.links.to(&node.name, node.address), genesis.clone());
+            asking.spawn(async move { topology::newest(vec![link], &genesis, version).await });
+        }
+        let (majority, mut answers) = (asking.len() / 2 + 1, Vec::new());
+        while answers.len() < majority
+            && let Some(joined) = asking.join_next().await
+        {
+            let Newest { proof, has_majority: has_answered } = joined.map_err(system)?;
+            if has_answered && proof.as_ref().is_none_or(counts) {
+                answers.push(proof);
+            }
+        }
+        if answers.is_empty() {
+            let reason = "no node has told the ledger's topology".to_owned();
+            return Err(BackupError::Unavailable { chain, reason });
+        }
+        Ok(answers.into_iter().flatten().max_by_key(TopologyProof::version))
     }
 
     /// A signed header at this height or soon after. The caller verifies it.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::epoch::Epochs;
 use tributary_chain::{Body, Certificate, Header};
-use tributary_ledger::proof::{ProofVersion, TopologyProof};
+use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
 use tributary_transport::{Credentials, Endpoint, Trust};
@@ -72,14 +72,14 @@ pub fn take(
 /// [`take`] finds only the nodes that it is given. Call it outside of a runtime.
 ///
 /// # Errors
-/// [`BackupError`] if this process can open no connection at all.
+/// [`BackupError::Unavailable`] if none of them answers.
 pub fn newer_topology(
     genesis: &Genesis,
     topology: &Topology,
     credentials: &Credentials,
-    known: Option<ProofVersion>,
+    known: Option<&TopologyProof>,
 ) -> Result<Option<TopologyProof>, BackupError> {
-    with_nodes(genesis, topology, credentials, async |nodes| Ok(nodes.topology_after(known).await))
+    with_nodes(genesis, topology, credentials, async |nodes| nodes.topology_after(known).await)
 }
 
 fn with_nodes<T>(
@@ -115,8 +115,14 @@ pub(super) async fn extend(
     let mut run =
         Run { backup, nodes, generation, files, written, genesis, rules, epochs, tips, goals };
     let known = before.as_ref().and_then(|it| it.topology.clone());
-    let newer = run.nodes.topology_after(known.as_ref().map(TopologyProof::version)).await;
+    let newer = run.nodes.topology_after(known.as_ref()).await;
     let shape = run.set_goals().await?;
+    // With new blocks and an old topology, a restore would give chains to their former nodes. The HF
+    // chain has just answered, so a second question can succeed.
+    let newer = match newer {
+        Ok(newer) => newer,
+        Err(_) => run.nodes.topology_after(known.as_ref()).await?,
+    };
     if let Some(same) = before
         .filter(|it| run.goals.is_empty() && newer.is_none() && it.revocations == trust.to_file())
     {
