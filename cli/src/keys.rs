@@ -5,8 +5,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::PublicKey;
+use tributary_chain::topology::ListedReplica;
+use tributary_client::{PublicKey, load_genesis};
+use tributary_host::NodeConfig;
+use tributary_host::node_keys::NodeKeys;
 use tributary_service::keys::{self, KeyUri, Signer};
+use tributary_service::settings::load_from;
+use tributary_service::topology::stored::StoredTopology;
+use tributary_service::topology::{NodeRole, ReplicaPlace};
 
 use crate::exit::tell;
 use crate::output::{Format, Rows, print, print_line};
@@ -47,12 +53,38 @@ pub async fn run(command: KeysCommand, format: Format) -> Result<()> {
         }
         KeysCommand::Show { key } => tested(&key).await?,
         KeysCommand::Move { file, device } => {
+            check_nothing_is_derived(&file)?;
             let public = keys::move_to_device(&file, &uri_for(&file, &device)?)?;
             tell("The key is in the device. A process uses it there from its next start on.");
             public
         }
     };
     print_key(public, format)
+}
+
+/// A node derives no key from a device, so a validator whose key follows from this file would be lost.
+/// The settings of a deployed node are beside its keys.
+fn check_nothing_is_derived(file: &Path) -> Result<()> {
+    let roles = [NodeRole::ShardNode, NodeRole::HfAggregator];
+    let settings = roles.map(|role| file.with_file_name(format!("{role}.toml")));
+    for path in settings.iter().filter(|it| it.is_file()) {
+        let config: NodeConfig = load_from(path, std::env::vars(), &[])?;
+        let Some(proof) = StoredTopology::of(&config.topology).newest() else { continue };
+        let Some(node) = proof.topology.process(&config.name) else { continue };
+        let cluster = load_genesis(&config.genesis)?.hash();
+        let alone =
+            NodeConfig { validator_seed: Some(file.into()), replicas: Vec::new(), ..config };
+        let keys = NodeKeys::open(&alone, cluster, |_| false)?;
+        for &ListedReplica { chain, validator, key, .. } in &node.replicas {
+            ensure!(
+                keys.derived(ReplicaPlace { chain, validator }, key).is_none(),
+                "nothing was moved: the key of validator {validator} of chain {chain} is derived from \
+                 {}, and a node derives no key from a device. Replace that validator first",
+                file.display()
+            );
+        }
+    }
+    Ok(())
 }
 
 /// The public key of a key that can sign now.

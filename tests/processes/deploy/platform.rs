@@ -68,6 +68,10 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
         fs::read_to_string(&proof).expect("a proof").contains("localhost")
     });
 
+    let seed = delta.etc().join("validators.seed");
+    let into_device = format!("tributary keys move {} --device pkcs11:object=v", seed.display());
+    delta.says(&into_device, 1, "validator 3 of chain 1 is derived from");
+
     delta.stop();
     fs::rename(&data, &newer).and_then(|()| fs::rename(&old, &data)).expect("renamed");
     delta.restart();
