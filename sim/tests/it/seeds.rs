@@ -54,15 +54,15 @@ macro_rules! seeds {
 seeds! {
     seeds_1_to_10: 1
     seeds_11_to_20: 11
-    seeds_21_to_30: 21
-    seeds_31_to_40: 31
-    seeds_41_to_50: 41
 }
 
 mod long {
     use super::survives;
 
     seeds! {
+        seeds_21_to_30: 21
+        seeds_31_to_40: 31
+        seeds_41_to_50: 41
         seeds_51_to_60: 51
         seeds_61_to_70: 61
         seeds_71_to_80: 71

@@ -111,8 +111,8 @@ impl Features<'_> {
             ensure!(shown["balance"] == expected, "{name} should have {expected}: {shown}");
         }
         let positions = cluster.json(&format!("clearing positions --cluster {INSTITUTION}"))?;
-        let (own, debt) = (&positions[0], rounds * 1_010);
-        let is_right = own["cover"] == debt.to_string() && own["position"] == format!("-{debt}");
+        let (own, debt) = (&positions[0], (rounds * 1_010).to_string());
+        let is_right = own["cover"] == debt && own["position"] == format!("-{debt}");
         ensure!(is_right, "cover and debt should be {debt}: {positions}");
         Ok(())
     }

@@ -11,11 +11,6 @@ const MACHINES: [[&str; 2]; 3] = [["shard-1", "hf-1"], ["shard-2", "hf-2"], ["sh
 const OTHERS: [[&str; 1]; 3] = [["relay-1"], ["router-1"], ["relay-2"]];
 
 #[test]
-fn nodes_then_router_rules_and_relays_of_the_first_release_are_upgraded() {
-    nodes_first(FIRST);
-}
-
-#[test]
 fn nodes_then_router_rules_and_relays_of_the_second_release_are_upgraded() {
     nodes_first(SECOND);
 }
@@ -25,9 +20,18 @@ fn routers_and_relays_then_nodes_of_the_first_release_are_upgraded() {
     nodes_last(FIRST);
 }
 
-#[test]
-fn routers_and_relays_then_nodes_of_the_second_release_are_upgraded() {
-    nodes_last(SECOND);
+mod long {
+    use super::{FIRST, SECOND, nodes_first, nodes_last};
+
+    #[test]
+    fn nodes_then_router_rules_and_relays_of_the_first_release_are_upgraded() {
+        nodes_first(FIRST);
+    }
+
+    #[test]
+    fn routers_and_relays_then_nodes_of_the_second_release_are_upgraded() {
+        nodes_last(SECOND);
+    }
 }
 
 fn nodes_first(release: Release) {
