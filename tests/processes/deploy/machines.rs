@@ -188,7 +188,9 @@ fn add_gateway_and_observer(machines: &mut Machines) -> String {
 fn remove(machines: &mut Machines) {
     machines.on("delta").says("sudo tributary machines remove delta", 1, "this is delta");
     machines.follow("## Remove a machine", 0..1);
-    machines.on("delta").says("sudo tributary pay issuer ann 1.00 --timeout 10s", 3, "revoked");
+    // Until delta's own router has heard of the revocation, the outcome is unknown instead of denied.
+    // Ann's balance after the restore shows that nothing was paid.
+    machines.on("delta").says("! sudo tributary pay issuer ann 1.00 --timeout 10s", 0, "revoked");
     machines.on("delta").stop();
     machines.check();
     machines.on("alpha").says(

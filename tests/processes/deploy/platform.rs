@@ -67,10 +67,7 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     wait_until("delta has its new address", LIMIT, || {
         fs::read_to_string(&proof).expect("a proof").contains("localhost")
     });
-
-    let seed = delta.etc().join("validators.seed");
-    let into_device = format!("tributary keys move {} --device pkcs11:object=v", seed.display());
-    delta.says(&into_device, 1, "validator 3 of chain 1 is derived from");
+    its_seed_stays_a_file(&mut delta);
 
     delta.stop();
     fs::rename(&data, &newer).and_then(|()| fs::rename(&old, &data)).expect("renamed");
@@ -99,4 +96,10 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     alpha.says("tributary status --wait 60", 0, "");
     alpha.says("tributary pay issuer ann 1.00", 0, "committed");
     alpha.says("tributary books", 0, "");
+}
+
+fn its_seed_stays_a_file(delta: &mut Machine) {
+    let seed = delta.etc().join("validators.seed");
+    let into_device = format!("tributary keys move {} --device pkcs11:object=v", seed.display());
+    delta.says(&into_device, 1, "validator 3 of chain 1 is derived from");
 }
