@@ -190,7 +190,9 @@ fn remove(machines: &mut Machines) {
     machines.follow("## Remove a machine", 0..1);
     // Until delta's own router has heard of the revocation, the outcome is unknown instead of denied.
     // Ann's balance after the restore shows that nothing was paid.
-    machines.on("delta").says("! sudo tributary pay issuer ann 1.00 --timeout 10s", 0, "revoked");
+    let pay = "sudo tributary pay issuer ann 1.00 --timeout 10s || echo \"exit code $?\"";
+    let said = machines.on("delta").says(pay, 0, "revoked");
+    assert!(said.contains("exit code 1\n") || said.contains("exit code 3\n"), "{said}");
     machines.on("delta").stop();
     machines.check();
     machines.on("alpha").says(
