@@ -16,12 +16,13 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::closed_port::Probe;
+use crate::endpoint::Endpoint;
 use crate::identity::{Expected, Identity, Role, RoleKind};
 use crate::limits::{
     ACKNOWLEDGE_WAIT, HANDSHAKE_WAIT, LARGE_MESSAGES_IN_FLIGHT_MAX, LINK_BYTES_MAX,
     LINK_MESSAGES_MAX, LINK_REQUESTS_MAX, RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN,
 };
-use crate::link::{Endpoint, Session};
+use crate::link::Session;
 use crate::outage::Outage;
 use crate::outgoing::Outgoing;
 use crate::queue::frame_queue;

@@ -36,6 +36,7 @@ mod congestion;
 mod credentials;
 mod detour;
 mod dialler;
+mod endpoint;
 mod expiry;
 mod fair_limit;
 mod frame;
@@ -74,9 +75,10 @@ pub mod fuzzing {
 
 pub use backoff::Backoff;
 pub use credentials::{Credentials, CredentialsError, crypto_provider};
+pub use endpoint::Endpoint;
 pub use fair_limit::{FairLimit, FairPermit};
 pub use identity::{Expected, Identity, IdentityError, Role, RoleKind};
-pub use link::{Endpoint, PeerLink, RequestError, SendError};
+pub use link::{PeerLink, RequestError, SendError};
 pub use listener::{Handler, Listener};
 pub use node_links::NodeLinks;
 pub use outage::Outage;

@@ -14,8 +14,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::spawn_blocking;
 
 use crate::credentials::{Credentials, CredentialsError};
+use crate::endpoint::Endpoint;
 use crate::limits::CREDENTIALS_INTERVAL;
-use crate::link::Endpoint;
 use crate::listener::{Listener, ListenerHandle};
 use crate::pem::{Fingerprint, PemFiles};
 use crate::trust::Anchor;

@@ -13,7 +13,8 @@ use tributary_decisions::detour::{Detour, Heard, TICK_MS};
 use super::link_table::LinkState;
 use super::ping::{DATAGRAM_BYTES_MIN, Ping};
 use super::tunnel::Tunnel;
-use crate::link::{Endpoint, Session};
+use crate::endpoint::Endpoint;
+use crate::link::Session;
 use crate::outage::Outage;
 
 const TICK: Duration = Duration::from_millis(TICK_MS);

@@ -8,9 +8,9 @@ use thiserror::Error;
 use super::exchange::{accept, ended, is_supported, open, read, write};
 use super::revocation::{Revocation, RevocationList};
 use super::{Peer, Trust};
+use crate::endpoint::Endpoint;
 use crate::identity::{Expected, Identity, Role};
 use crate::limits::REVOCATIONS_MAX;
-use crate::link::Endpoint;
 use crate::protocol::Protocol;
 
 /// Why a process has not confirmed a revocation.
