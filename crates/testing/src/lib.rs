@@ -2,6 +2,7 @@
 
 pub mod needs;
 pub mod sealed;
+pub mod topology;
 
 use tributary_chain::EngineKind;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};

@@ -69,10 +69,7 @@ impl TopologyPoll {
             }
         }
         let answers = std::iter::from_fn(|| self.asking.try_join_next()).flatten().flatten();
-        let anchor = self.trust.anchor();
-        let mut counted = answers.filter(|proof| {
-            anchor.is_none_or(|it| it.admits(&proof.validator_sets(genesis), proof.epoch_ms))
-        });
+        let mut counted = answers.filter(|proof| descends_from_anchor(proof, &self.trust, genesis));
         counted.next().map(|proof| *proof)
     }
 }
@@ -82,33 +79,52 @@ impl TopologyPoll {
 pub struct Newest {
     /// The newest valid proof, if it is newer than the known one.
     pub proof: Option<TopologyProof>,
+    pub answers: usize,
     pub has_majority: bool,
 }
 
 /// Asks all these nodes at once. Once a majority has answered, it waits no longer for the others.
+///
+/// A proof must be valid, continue `known`, and under a charter descend from the anchor. A node that sends another
+/// one counts as silent.
 pub async fn newest(
     links: Vec<PeerLink>,
+    trust: &Trust,
     genesis: &Genesis,
-    known: Option<ProofVersion>,
+    known: Option<&TopologyProof>,
 ) -> Newest {
-    let (mut missing, mut proof) = (links.len().min(links.len() / 2 + 1), None);
+    let majority = links.len().min(links.len() / 2 + 1);
+    let counts = |proof: &TopologyProof| {
+        proof.verify(genesis).is_ok()
+            && known.is_none_or(|known| proof.continues(known, genesis))
+            && descends_from_anchor(proof, trust, genesis)
+    };
+    let version = known.map(TopologyProof::version);
     let question = |link: PeerLink| async move {
         timeout(REPLY_WAIT, link.is_of_first_release()).await.ok()?.ok()?;
         match link.knows_topology() {
-            true => ask(&link, known).await,
+            true => ask(&link, version).await,
             false => link.is_connected().then_some(None),
         }
     };
     let mut asking: JoinSet<_> = links.into_iter().map(question).collect();
-    while missing > 0
+    let (mut answers, mut proof) = (0, None);
+    while answers < majority
         && let Some(joined) = asking.join_next().await
     {
         let Ok(Some(answer)) = joined else { continue };
-        missing -= 1;
-        let valid = answer.map(|proof| *proof).filter(|proof| proof.verify(genesis).is_ok());
-        proof = proof.into_iter().chain(valid).max_by_key(TopologyProof::version);
+        if answer.as_deref().is_none_or(counts) {
+            answers += 1;
+            let sent = answer.map(|proof| *proof);
+            proof = proof.into_iter().chain(sent).max_by_key(TopologyProof::version);
+        }
     }
-    Newest { proof, has_majority: missing == 0 }
+    Newest { proof, answers, has_majority: answers == majority }
+}
+
+/// True without a charter.
+fn descends_from_anchor(proof: &TopologyProof, trust: &Trust, genesis: &Genesis) -> bool {
+    trust.anchor().is_none_or(|it| it.admits(&proof.validator_sets(genesis), proof.epoch_ms))
 }
 
 /// `None` without an answer, and `Some(None)` if the node has no newer proof. A proof is not verified.

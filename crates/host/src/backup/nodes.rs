@@ -13,7 +13,6 @@ use tributary_chain::succession::Succession;
 use tributary_ledger::proof::{BlockProof, TopologyProof};
 use tributary_ledger::{EpochsView, Genesis, ShapeProof};
 use tributary_service::Topology;
-use tributary_service::topology::stored::check_signers;
 use tributary_transport::topology::{self, Newest};
 use tributary_transport::witnesses::confirm_unless_raft;
 use tributary_transport::{Endpoint, NodeLinks, PeerLink, RequestError};
@@ -21,7 +20,7 @@ use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 
-use super::{BackupError, Manifest, Tip, system};
+use super::{BackupError, Manifest, Tip};
 use crate::archive::verify::{ChainRules, ValidatorSets};
 
 /// Longer than a node waits for a certificate.
@@ -85,9 +84,7 @@ impl<'a> Nodes<'a> {
         Ok(proof)
     }
 
-    /// The newest proof of the ledger's topology that the HF chain's nodes have, if it is newer. The signers of
-    /// `known` or their successors must have signed it, and under a charter it descends from the anchor.
-    /// A node that sends another proof counts as silent.
+    /// The [newest](topology::newest) proof of the ledger's topology that the HF chain's nodes have, if it is newer.
     ///
     /// # Errors
     /// [`BackupError::Unavailable`] if all are silent. The file may name former validators, so no majority is needed.
@@ -95,31 +92,16 @@ impl<'a> Nodes<'a> {
         &mut self,
         known: Option<&TopologyProof>,
     ) -> Result<Option<TopologyProof>, BackupError> {
-        let (genesis, anchor) = (self.genesis, self.links.endpoint().trust().anchor());
-        let (chain, version) = (genesis.hf_chain(), known.map(TopologyProof::version));
-        let counts = |proof: &TopologyProof| {
-            anchor.is_none_or(|it| it.admits(&proof.validator_sets(genesis), proof.epoch_ms))
-                && known.is_none_or(|known| check_signers(known, proof, genesis).is_ok())
-        };
-        let mut asking = JoinSet::new();
-        for (_, node) in self.topology.nodes_of(chain) {
-            let (link, genesis) = (self.links.to(&node.name, node.address), genesis.clone());
-            asking.spawn(async move { topology::newest(vec![link], &genesis, version).await });
-        }
-        let (majority, mut answers) = (asking.len() / 2 + 1, Vec::new());
-        while answers.len() < majority
-            && let Some(joined) = asking.join_next().await
-        {
-            let Newest { proof, has_majority: has_answered } = joined.map_err(system)?;
-            if has_answered && proof.as_ref().is_none_or(counts) {
-                answers.push(proof);
+        let (chain, trust) = (self.genesis.hf_chain(), self.links.endpoint().trust().clone());
+        let nodes = self.topology.nodes_of(chain);
+        let links = nodes.iter().map(|(_, it)| self.links.to(&it.name, it.address)).collect();
+        match topology::newest(links, &trust, self.genesis, known).await {
+            Newest { answers: 0, .. } => {
+                let reason = "no node has told the ledger's topology".to_owned();
+                Err(BackupError::Unavailable { chain, reason })
             }
+            Newest { proof, .. } => Ok(proof),
         }
-        if answers.is_empty() {
-            let reason = "no node has told the ledger's topology".to_owned();
-            return Err(BackupError::Unavailable { chain, reason });
-        }
-        Ok(answers.into_iter().flatten().max_by_key(TopologyProof::version))
     }
 
     /// A signed header at this height or soon after. The caller verifies it.

@@ -33,8 +33,8 @@ pub async fn find_chains(
         let (known, topology) = (follower.proof(), Arc::clone(&follower.topology().borrow()));
         let others = topology.sources().filter(|(name, _, is_hf)| *is_hf && name != own);
         let others = others.map(|(name, address, _)| links.to(name, address)).collect();
-        let Newest { proof, has_majority } =
-            newest(others, genesis, known.as_ref().map(|it| it.version())).await;
+        let Newest { proof, has_majority, .. } =
+            newest(others, links.endpoint().trust(), genesis, known.as_deref()).await;
         if !has_majority && warned.elapsed() >= WARNING_INTERVAL {
             warned = Instant::now();
             tracing::warn!(

@@ -113,6 +113,14 @@ impl TopologyProof {
         first.into_iter().chain(later).collect()
     }
 
+    /// Whether the signers of `known`, or their successors, have signed this proof. Only that last set is
+    /// compared, because former validators can invent other sets before it.
+    #[must_use]
+    pub fn continues(&self, known: &Self, genesis: &Genesis) -> bool {
+        let signers = known.validator_sets(genesis).pop();
+        signers.is_none_or(|set| self.validator_sets(genesis).contains(&set))
+    }
+
     /// Checks that the topology is the one in the shape, but not that the shape is certified. That finds
     /// damage, and no forgery.
     ///

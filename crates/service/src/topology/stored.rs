@@ -127,18 +127,16 @@ impl StoredTopology {
     }
 }
 
-/// A newer proof must be signed by the signers of the known one, or by their successors. Only that last set is
-/// compared, because former validators can invent other sets before it.
+/// A newer proof must [continue](TopologyProof::continues) the known one.
 ///
 /// # Errors
 /// [`StoreError::FormerValidators`].
-pub fn check_signers(
+pub(crate) fn check_signers(
     known: &TopologyProof,
     new: &TopologyProof,
     genesis: &Genesis,
 ) -> Result<(), StoreError> {
-    let signers = known.validator_sets(genesis).pop().filter(|_| known.version() < new.version());
-    match signers.is_none_or(|set| new.validator_sets(genesis).contains(&set)) {
+    match new.version() <= known.version() || new.continues(known, genesis) {
         true => Ok(()),
         false => Err(StoreError::FormerValidators),
     }

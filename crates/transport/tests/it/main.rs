@@ -9,6 +9,7 @@ mod narrow_link;
 mod renewal;
 mod restart;
 mod revocation;
+mod topology;
 mod unix_sockets;
 
 use std::net::{SocketAddr, UdpSocket};
