@@ -122,7 +122,7 @@ pub async fn run(layout: Layout, command: BackupCommand, format: Format) -> Resu
 
 fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Result<()> {
     let genesis = || load_genesis(&layout.genesis()).context("see --cluster");
-    let (Report { manifest, chains }, done) = match command {
+    let (Report { manifest, chains, warnings }, done) = match command {
         BackupCommand::NewKey { file } => {
             write_seed(file, &rand::random())?;
             tell("Keep a copy of the key elsewhere: a backup cannot be read without it.");
@@ -133,7 +133,7 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
         }
         BackupCommand::Create { place, .. } => {
             let manifest = create(layout, &open(place)?)?;
-            (Report { manifest, chains: BTreeMap::new() }, "is complete")
+            (Report { manifest, chains: BTreeMap::new(), warnings: Vec::new() }, "is complete")
         }
         BackupCommand::Verify { place, from_checkpoints } => {
             let start = if *from_checkpoints { Start::Checkpoint } else { Start::Genesis };
@@ -163,6 +163,7 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
     };
     print_tips(&manifest, &chains, format)?;
     chains.iter().for_each(|(chain, replayed)| tell(&describe(*chain, replayed)));
+    warnings.iter().for_each(|warning| tell(&format!("warning: {warning}")));
     tell(&format!("Backup {} {done}.", manifest.id()));
     Ok(())
 }

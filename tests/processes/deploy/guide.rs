@@ -116,6 +116,7 @@ pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
     let said: Vec<_> = typed.map(|line| machines[0].says(&line, 0, "")).collect();
     let verified = said.last().and_then(|said| said.split_once("Backup ")).expect("an id").1;
     let id = verified.split(' ').next().expect("an id");
+    assert!(!said.concat().contains("but its ledger has topology"), "{said:?}");
     for machine in machines.iter_mut() {
         machine.stop();
         machine.run("rm -r /var/lib/tributary/*");

@@ -134,6 +134,8 @@ pub enum Start {
 pub struct Report {
     pub manifest: Manifest,
     pub chains: BTreeMap<ChainId, Replayed>,
+    /// One sentence for each thing that needs an operator after a restore.
+    pub warnings: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -56,10 +56,14 @@ pub(super) fn replay(
     mut targets: Option<&mut [NewData]>,
 ) -> Result<(Report, Option<Anchor>), BackupError> {
     manifest.check_cluster(genesis)?;
+    if let Some(proof) = &manifest.topology {
+        proof.verify(genesis).map_err(invalid(genesis.hf_chain()))?;
+    }
     let genesis = &with_added(genesis, manifest.shape.as_ref())?;
     let (signatures, stop) = (&SignaturePool::new(0, 0).map_err(system)?, &Stop::default());
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
     let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), targets.is_none());
+    let mut warnings = Vec::new();
     for chain in all_chains(genesis) {
         let source = ChainSource { backup, manifest: &manifest, genesis, chain, signatures, stop };
         let targets = targets.as_deref_mut().unwrap_or_default();
@@ -67,6 +71,10 @@ pub(super) fn replay(
         let (mut ledger, replayed) = replay_chain(&source, start, checks_all, &hosts)?;
         chains.insert(chain, replayed);
         anchor = anchor.or(crate::trust::anchor_of(&ledger));
+        if chain == genesis.hf_chain() {
+            let listed = manifest.topology.as_ref().map(|proof| proof.topology.serial);
+            warnings.extend(other_topology(listed, ledger.topology().map(|it| it.serial)));
+        }
         end_chain(&mut ledger, &manifest.restore(), &mut hosts)?;
         added.extend(ledger.shape().into_iter().flat_map(|shape| shape.added));
         channels.extend(ledger.channel_status().into_iter().map(|it| ((chain, it.peer), it)));
@@ -79,7 +87,20 @@ pub(super) fn replay(
         report.channels.retain(|it| is_active(&added, it.peer) || has_money(it));
     }
     check_books(&books)?;
-    Ok((Report { manifest, chains }, anchor))
+    Ok((Report { manifest, chains, warnings }, anchor))
+}
+
+/// Compares the serials of the manifest's topology and of the one at the HF chain's tip. They differ if it changed
+/// during the last run, or if a node hid the change.
+fn other_topology(in_manifest: Option<u64>, in_ledger: Option<u64>) -> Option<String> {
+    let [in_manifest, in_ledger] = [in_manifest, in_ledger].map(Option::unwrap_or_default);
+    (in_manifest != in_ledger).then(|| {
+        format!(
+            "the backup gives nodes their chains by topology {in_manifest}, but its ledger has topology \
+             {in_ledger}. If the cluster still runs, repeat `backup create`. After a restore, `status` names \
+             each validator that lacks its data"
+        )
+    })
 }
 
 /// A chain that is not active has never had money.
@@ -159,4 +180,35 @@ fn check_channels(all: &BTreeMap<(ChainId, ChainId), ChannelStatus>) -> Result<(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_chain::topology::LedgerTopology;
+    use tributary_ledger::proof::TopologyProof;
+    use tributary_testing::topology::{genesis, signed};
+
+    use super::*;
+    use crate::backup::files::tests::open;
+
+    /// Of a backup without blocks.
+    fn warnings(topology: Option<TopologyProof>) -> Result<Vec<String>, BackupError> {
+        let (folder, cluster) = (tempfile::tempdir().unwrap(), genesis().hash());
+        let backup = open(folder.path(), &"1".repeat(64))?;
+        let (tips, shape, revocations, generation, files) = Default::default();
+        let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files };
+        let _lock = backup.lock()?;
+        backup.put_manifest(&manifest)?;
+        verify_from(&backup, &genesis(), Start::Genesis).map(|report| report.warnings)
+    }
+
+    #[test]
+    fn a_topology_that_is_not_the_ledgers_is_named_and_an_invalid_one_is_refused() {
+        assert_eq!(warnings(None).unwrap(), [""; 0]);
+        let mut proof = signed(LedgerTopology { serial: 3, ..LedgerTopology::default() }, &[]);
+        let warned = warnings(Some(proof.clone())).unwrap().concat();
+        assert!(warned.contains("topology 3, but its ledger has topology 0"), "{warned}");
+        proof.topology.serial = 0;
+        assert!(matches!(warnings(Some(proof)), Err(BackupError::Invalid { .. })));
+    }
 }

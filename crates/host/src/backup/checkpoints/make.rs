@@ -40,7 +40,7 @@ pub fn checkpoint(backup: &Backup, genesis: &Genesis) -> Result<Report, BackupEr
     manifest.check_cluster(genesis)?;
     let make = |chain: &ChainId| Ok((*chain, checkpoint_chain(backup, genesis, *chain, &stop)?));
     let chains = manifest.tips.keys().map(make).collect::<Result<_, BackupError>>()?;
-    Ok(Report { manifest, chains })
+    Ok(Report { manifest, chains, warnings: Vec::new() })
 }
 
 /// It writes nothing if no later block can have a checkpoint.
