@@ -171,7 +171,7 @@ impl Cluster {
         Ok((node.clone(), hosted.collect(), keys))
     }
 
-    /// The replicas that the ledger gives a node, unless the topology file gives them to another one.
+    /// The replicas that the ledger gives a node.
     pub(crate) fn listed_places(&self, name: &str) -> Vec<ReplicaPlace> {
         let listed = self.proof.as_ref().and_then(|it| it.topology.process(name));
         let is_listed = |place: &&ReplicaPlace| {
@@ -182,19 +182,18 @@ impl Cluster {
         placed.filter(is_listed).copied().collect()
     }
 
-    /// Whether the ledger has removed this replica of a node, or has given the node a later one of its chain.
+    /// Whether the ledger has removed this replica of a node, has given it to another node, or has given the node a
+    /// later one of its chain.
     pub(crate) fn has_left(
         &self,
         node: &str,
         ReplicaPlace { chain, validator }: ReplicaPlace,
     ) -> bool {
-        self.proof
-            .as_ref()
-            .is_some_and(|it| it.topology.removed_replicas.contains(&(chain, validator)))
-            || self
-                .listed_places(node)
-                .iter()
-                .any(|it| it.chain == chain && it.validator > validator)
+        let Some(ledger) = self.proof.as_ref().map(|it| &it.topology) else { return false };
+        let (place, own) = ((chain, validator), self.listed_places(node));
+        ledger.removed_replicas.contains(&place)
+            || ledger.replicas().any(|(at, it)| it.place() == place && at.name.as_str() != node)
+            || own.iter().any(|it| it.chain == chain && it.validator > validator)
     }
 
     pub(crate) fn listed(&self, place: ReplicaPlace) -> Option<&ListedReplica> {
@@ -298,4 +297,35 @@ fn show(places: &[ReplicaPlace]) -> String {
     let shown: Vec<_> =
         places.iter().map(|place| format!("{}/{}", place.chain, place.validator)).collect();
     shown.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_chain::topology::{ListedProcess, ProcessKind};
+    use tributary_testing::topology::{genesis, signed};
+    use tributary_types::SigningKey;
+
+    use super::*;
+
+    #[test]
+    fn a_replica_has_left_every_node_but_the_one_that_the_ledger_gives_it() {
+        let (genesis, chain) = (genesis(), ChainId::new(1));
+        let key = SigningKey::from_seed([1; 32]).public();
+        let node = ListedProcess {
+            name: "listed".parse().unwrap(),
+            kind: ProcessKind::ShardNode,
+            address: None,
+            http: "listed.example:1".to_owned().try_into().unwrap(),
+            institution: None,
+            batch_key: None,
+            replicas: vec![ListedReplica { chain, validator: 1, key, is_new: false }],
+        };
+        let proof = signed(LedgerTopology { processes: vec![node], ..Default::default() }, &[]);
+        let (topology, proof) = (Topology::default(), Some(Arc::new(proof)));
+        let cluster = Cluster { hash: genesis.hash(), genesis, topology, proof };
+        let has_left = |node, validator| cluster.has_left(node, ReplicaPlace { chain, validator });
+        assert!(has_left("other", 1));
+        assert!(!has_left("listed", 1));
+        assert!(!has_left("other", 2), "only files know this one");
+    }
 }
