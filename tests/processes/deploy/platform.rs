@@ -45,6 +45,7 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
 
     alpha.says("tributary deploy admit delta.json --roles shard-node", 0, "delta shard-node");
     delta.says("tributary deploy join bundle.json", 0, "");
+    let first_proof = fs::read(delta.etc().join("topology.proof")).expect("a proof");
     let [data, old, newer] = ["shard-node", "old", "newer"].map(|name| delta.data().join(name));
     assert!(Command::new("cp").arg("-a").args([&data, &old]).status().expect("cp runs").success());
     delta.says("tributary deploy join bundle.json --start", 0, "");
@@ -94,6 +95,8 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
         bravo.log("shard-node").contains("validator 1 has left chain 1")
     });
     alpha.says("tributary status --wait 60", 0, "");
+    lose_only_the_log(&mut delta, &first_proof);
+    alpha.says("tributary status --wait 60", 0, "");
     alpha.says("tributary pay issuer ann 1.00", 0, "committed");
     alpha.says("tributary books", 0, "");
 }
@@ -102,4 +105,22 @@ fn its_seed_stays_a_file(delta: &mut Machine) {
     let seed = delta.etc().join("validators.seed");
     let into_device = format!("tributary keys move {} --device pkcs11:object=v", seed.display());
     delta.says(&into_device, 1, "validator 3 of chain 1 is derived from");
+}
+
+/// The database stays, but the votes are gone. The command that replaces them has a topology without the validator.
+fn lose_only_the_log(delta: &mut Machine, first_proof: &[u8]) {
+    // An orderly stop leaves a checkpoint.
+    delta.restart();
+    delta.stop();
+    fs::remove_dir_all(delta.data().join("shard-node/log")).expect("deleted");
+    let path = delta.etc().join("topology.proof");
+    let last_proof = fs::read(&path).expect("a proof");
+    fs::write(&path, first_proof).expect("written");
+    let node = "tributary run shard-node --config /etc/tributary/shard-node.toml";
+    delta.says(&format!("{node} --create-data replacement"), 0, "");
+    fs::write(&path, last_proof).expect("written");
+    delta.restart();
+    wait_until("the validator recovers before it votes", LIMIT, || {
+        delta.log("shard-node").contains("recovery from the lost disk is complete")
+    });
 }
