@@ -77,3 +77,13 @@ impl Commands<'_> {
         Ok(Err(format!("{status} {}", last.unwrap_or_default())))
     }
 }
+
+/// Repeats `attempt` until it succeeds. Fails with its last error.
+pub fn wait_until(what: &str, limit: Duration, attempt: impl Fn() -> Result<()>) -> Result<()> {
+    let deadline = Instant::now() + limit;
+    while let Err(error) = attempt() {
+        ensure!(Instant::now() < deadline, "not in time: {what}: {error:#}");
+        std::thread::sleep(POLL * 10);
+    }
+    Ok(())
+}

@@ -15,7 +15,7 @@ use tributary_testnet::reserve_address;
 
 use crate::background::Background;
 use crate::cluster::Cluster;
-use crate::commands::Commands;
+use crate::commands::{Commands, wait_until};
 use crate::holders::{AUDITOR, AUDITOR_FOLDER, INSTITUTION};
 
 /// The daily limit never applies, but every customer's payments count towards it.
@@ -147,7 +147,7 @@ impl<'a> Features<'a> {
         let cluster = self.cluster;
         cluster.run(&backup("create"))?;
         cluster.run(&backup("verify"))?;
-        rounds::wait_until("the observer has the balances", || {
+        wait_until("the observer has the balances", rounds::STEP_WITHIN, || {
             let [observed, read] = ["--observer ", ""]
                 .map(|it| cluster.run(&format!("{it}--output csv merchants list")));
             let (observed, read) = (observed?, read?);

@@ -174,6 +174,9 @@ fn set_up(
         }
     };
     cluster.check_clocks()?;
+    if network.is_none() && !arguments.features {
+        return Ok(stored);
+    }
     cluster.stop()?;
     if network.is_some()
         && let Err(error) = cluster.confine(CONFINED_NODE)

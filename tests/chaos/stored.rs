@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tributary_testnet::Engine;
 
 use crate::cluster::{Cluster, run};
+use crate::commands::wait_until;
 
 /// Block time advances by at most an hour in each block, so it needs a while to reach the present.
 const PRESENT_WITHIN: Duration = Duration::from_secs(300);
@@ -36,10 +37,9 @@ pub fn open(cluster: &Cluster, stored: &Path, has_shortcuts: bool) -> Result<Sto
     cluster.run("cluster renew")?;
     cluster.start()?;
     let merchants = StoredMerchants(merchants(cluster)?);
-    let deadline = Instant::now() + PRESENT_WITHIN;
-    while let Err(error) = cluster.run("rules upgrade") {
-        ensure!(Instant::now() < deadline, "the rules are not upgraded: {error:#}");
-    }
+    wait_until("the rules are upgraded", PRESENT_WITHIN, || {
+        cluster.run("rules upgrade").map(drop)
+    })?;
     if cluster.engine == Engine::Bft {
         switch_to_bft(cluster)?;
     }

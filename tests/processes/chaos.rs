@@ -38,12 +38,12 @@ fn twenty_seconds_of_chaos_violate_no_rule_over_unix_sockets_with_an_operator() 
 }
 
 mod long {
-    use super::{needs, run, value};
+    use super::{run, value};
     use crate::cluster::{scratch, shown};
     use crate::versions::release::{SECOND, unpack};
 
     fn check(options: &[&str]) {
-        let Some(archive) = needs::shared(&format!("releases/{SECOND}-data.tgz")) else { return };
+        let Some(archive) = SECOND.file("-data.tgz") else { return };
         let files = scratch();
         unpack(&archive, files.path());
         let stored = files.path().join(format!("{SECOND}-data/cluster"));

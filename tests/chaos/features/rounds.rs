@@ -7,11 +7,11 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::Features;
-use crate::commands::{Commands, Kills, POLL};
+use crate::commands::{Commands, Kills, wait_until};
 use crate::holders::INSTITUTION;
 
 /// Longer than any fault lasts, except a wrong clock.
-const STEP_WITHIN: Duration = Duration::from_secs(300);
+pub(super) const STEP_WITHIN: Duration = Duration::from_secs(300);
 const REQUEST_WITHIN: Duration = Duration::from_secs(20);
 
 /// `{n}` is the round's number, `{first}` the first institution, and `{second}` the other one.
@@ -69,7 +69,7 @@ impl Features<'_> {
         let proposal: Value = serde_json::from_str(&proposal)?;
         let id = proposal["id"].as_str().context("the proposal has no id")?;
         step(&format!("approve {id} --cluster {{second}}"))?;
-        wait_until("the gateway pays", || self.pay_by_http(number))
+        wait_until("the gateway pays", faults_last + STEP_WITHIN, || self.pay_by_http(number))
     }
 
     fn pay_by_http(&self, number: u64) -> Result<()> {
@@ -88,7 +88,7 @@ impl Features<'_> {
     /// The gateway's index has the last round's payment with its text, and no later one.
     pub(super) fn check_index(&self, rounds: u64) -> Result<()> {
         let url = format!("http://{}/v1/payments?merchant=web&status=all&limit=1", self.gateway);
-        wait_until("the index has the last payment", || {
+        wait_until("the index has the last payment", STEP_WITHIN, || {
             let request =
                 agent().get(&url).header("authorization", format!("Bearer {}", self.api_key));
             let page = body(request.call()?)?;
@@ -125,14 +125,4 @@ fn agent() -> ureq::Agent {
 
 fn body(mut response: ureq::http::Response<ureq::Body>) -> Result<Value> {
     Ok(serde_json::from_slice(&response.body_mut().read_to_vec()?)?)
-}
-
-/// Repeats `attempt` until it succeeds. Fails with its last error.
-pub(super) fn wait_until(what: &str, attempt: impl Fn() -> Result<()>) -> Result<()> {
-    let deadline = Instant::now() + STEP_WITHIN;
-    while let Err(error) = attempt() {
-        ensure!(Instant::now() < deadline, "not in time: {what}: {error:#}");
-        std::thread::sleep(POLL * 10);
-    }
-    Ok(())
 }
