@@ -82,7 +82,16 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     fs::rename(&data, &old).and_then(|()| fs::rename(&newer, &data)).expect("renamed");
     delta.restart();
 
-    // Bravo falls back on its first file, and learns again that its validator has left.
+    damage_the_topology(&mut bravo);
+    alpha.says("tributary status --wait 60", 0, "");
+    lose_only_the_log(&mut delta, &first_proof);
+    alpha.says("tributary status --wait 60", 0, "");
+    alpha.says("tributary pay issuer ann 1.00", 0, "committed");
+    alpha.says("tributary books", 0, "");
+}
+
+/// Bravo falls back on its first file, and learns again that its validator has left.
+fn damage_the_topology(bravo: &mut Machine) {
     bravo.stop();
     let proof = bravo.etc().join("topology.proof");
     let text = fs::read_to_string(&proof).expect("a proof");
@@ -94,11 +103,6 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     wait_until("bravo stops it again", LIMIT, || {
         bravo.log("shard-node").contains("validator 1 has left chain 1")
     });
-    alpha.says("tributary status --wait 60", 0, "");
-    lose_only_the_log(&mut delta, &first_proof);
-    alpha.says("tributary status --wait 60", 0, "");
-    alpha.says("tributary pay issuer ann 1.00", 0, "committed");
-    alpha.says("tributary books", 0, "");
 }
 
 fn its_seed_stays_a_file(delta: &mut Machine) {
