@@ -3,7 +3,7 @@
 //! `tests/fixtures/rules-N.tar.gz` is the directory of a small cluster that executes by version N
 //! of the ledger's rules. The release aee4b8e wrote those up to 5. The node of the user chain was
 //! killed, that of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an
-//! outcome from before. `backup-1.tar.gz` is a backup of the cluster of `rules-7`, in format 1.
+//! outcome from before. `backup-N.tar.gz` is a backup of the cluster of `rules-7`, in format N.
 //!
 //! A version that changes the rules or the format on disk adds a fixture and keeps the older ones. For
 //! backups its name is `backup-N`.
@@ -110,12 +110,18 @@ fn data_with_rules_7_open_and_accept_payments() {
 }
 
 #[test]
+fn data_with_rules_8_open_and_accept_payments() {
+    check(8);
+}
+
+#[test]
 fn a_backup_of_format_1_is_restored_and_accepts_payments() {
-    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
-    let vault = Vault::in_folder(unpack("backup-1"));
-    let id = std::fs::read_to_string(vault.path("id")).expect("an id");
-    vault.restore_over(&cluster, &id);
-    check_cluster(&cluster, RULES_OF_BACKUP);
+    check_backup(1);
+}
+
+#[test]
+fn a_backup_of_format_2_is_restored_from_its_checkpoints_and_accepts_payments() {
+    check_backup(2);
 }
 
 #[test]
@@ -160,6 +166,14 @@ fn unpacked_cluster(rules: u64) -> (File, Cluster) {
 fn check(rules: u64) {
     let (_alone, cluster) = unpacked_cluster(rules);
     check_cluster(&cluster, rules);
+}
+
+fn check_backup(format: u8) {
+    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
+    let vault = Vault::in_folder(unpack(&format!("backup-{format}")));
+    let id = std::fs::read_to_string(vault.path("id")).expect("an id");
+    vault.restore_over(&cluster, &id);
+    check_cluster(&cluster, RULES_OF_BACKUP);
 }
 
 fn check_cluster(cluster: &Cluster, rules: u64) {
@@ -265,6 +279,7 @@ fn write_backup(fixture: &Path) {
     cluster.start(&[]);
     let vault = Vault::new(&cluster);
     std::fs::write(vault.path("id"), vault.create(&cluster)).expect("written");
+    cluster.says(&vault.line("checkpoint", "backup"), 0, &[]);
     pack(fixture, &vault.path(""), &["backup", "key", "id"]);
 }
 
