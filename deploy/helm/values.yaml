@@ -2,7 +2,7 @@
 # Secret RELEASE-NAME. Never reorder this list: the volumes belong to the positions.
 machines: []
 
-# Required: an image of deploy/container/Containerfile, such as registry.example/tributary:0.3.0.
+# Required: an image of deploy/container/Containerfile, such as registry.example/tributary:0.4.0.
 image: ""
 imagePullSecrets: []
 
