@@ -4,6 +4,10 @@
 //! directory is synced. So a change is durable when its function returns, and readers never see a
 //! part of it. Each draft has a name of its own, so writers of one file do not mix their content.
 
+// Files have the owners and modes of UNIX.
+#[cfg(not(unix))]
+compile_error!("Tributary needs Linux. Use a Linux container, a virtual machine or WSL 2.");
+
 use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};

@@ -26,6 +26,10 @@
 //! All chains of a process share one log and one database. Every directory is locked while it is
 //! open.
 
+// Direct IO needs `statx`.
+#[cfg(not(target_os = "linux"))]
+compile_error!("Tributary needs Linux. Use a Linux container, a virtual machine or WSL 2.");
+
 pub mod log;
 
 mod archive;

@@ -29,6 +29,10 @@
 //! A failed request is not retried, because only
 //! the caller knows whether that is safe ([`Backoff`] says when).
 
+// Apple's sockets lack `MSG_NOSIGNAL`.
+#[cfg(target_vendor = "apple")]
+compile_error!("Tributary needs Linux. Use a Linux container, a virtual machine or WSL 2.");
+
 pub mod authority;
 mod backoff;
 mod closed_port;
