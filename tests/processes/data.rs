@@ -58,10 +58,11 @@ pub fn payments(directory: &Path) -> Data {
     slice(directory, limit)
 }
 
-/// At most `limit` rows of the retail data. Without them the test goes on with the sample, and counts
-/// as skipped.
+/// At most `limit` rows of the retail data. Without them the test goes on with the sample.
 pub fn slice(directory: &Path, limit: usize) -> Data {
-    let Some(retail) = shared("retail") else { return sample_rows(directory, limit) };
+    let Some(retail) = needs::shared_or_sample("data/retail") else {
+        return sample_rows(directory, limit);
+    };
     let file = std::fs::File::open(retail.join("payments.csv.gz")).expect("the retail data");
     let data = first_rows(GzDecoder::new(file), directory, limit);
     if limit == usize::MAX {

@@ -34,8 +34,5 @@ fn on_both(test: impl AsyncFn(Database)) {
 
 fn postgres() -> Option<Postgres> {
     let postgres = Postgres::for_test();
-    if postgres.is_none() {
-        needs::skip("PostgreSQL is not installed");
-    }
-    postgres
+    if needs::has("PostgreSQL", postgres.is_some()) { postgres } else { None }
 }

@@ -146,8 +146,8 @@ async fn processes_of_another_user_are_disconnected_at_once() {
     if let Ok(socket_name) = std::env::var(SOCKET_NAME) {
         return be_the_stranger(&format!("\0{socket_name}")).await;
     }
-    if !rustix::process::geteuid().is_root() {
-        return tributary_testing::needs::skip("only root can run a process of another user");
+    if !tributary_testing::needs::has("root", rustix::process::geteuid().is_root()) {
+        return;
     }
     let authority = Authority::new();
     let (listener, _) = listen(&authority);
