@@ -141,14 +141,16 @@ impl ChannelRelay {
     /// Asks a replica of the source chain for everything after `cursor`. `None` if nothing was sent
     /// within [`OUTGOING_WAIT_MS`].
     async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, String> {
+        // The relay is not ready before the first reply, so an idle chain must not delay that one.
+        let wait_ms = if self.health.has_source_answered() { OUTGOING_WAIT_MS } else { 0 };
         let request = NodeRequest::Outgoing {
             chain: self.source.chain(),
             peer: self.destination.chain(),
             after: cursor.received,
             acknowledged: cursor.acknowledged,
-            wait_ms: OUTGOING_WAIT_MS,
+            wait_ms,
         };
-        let reply = self.source.ask_one(turn, &request, OUTGOING_WAIT_MS).await;
+        let reply = self.source.ask_one(turn, &request, wait_ms).await;
         match reply.map_err(|error| error.to_string())? {
             NodeReply::Outgoing(found) => {
                 self.health.source_answered();

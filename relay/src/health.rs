@@ -90,6 +90,10 @@ impl ChannelHealth {
         self.state().source_answered = Some(Instant::now());
     }
 
+    pub(crate) fn has_source_answered(&self) -> bool {
+        self.state().source_answered.is_some()
+    }
+
     pub fn destination_answered(&self, cursor: Cursor) {
         let mut state = self.state();
         state.destination_answered = Some(Instant::now());
