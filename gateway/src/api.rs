@@ -24,6 +24,7 @@ use crate::room::Room;
 use crate::sessions::Sessions;
 use crate::settings::{GatewaySettings, IndexSettings, Iso20022Settings, PayeeCheckSettings};
 use crate::texts::TextStore;
+use crate::timers::Timers;
 use crate::webhooks::Webhooks;
 
 pub struct Api {
@@ -53,6 +54,7 @@ pub struct Api {
     pub(crate) alert_inbox: Option<Inbox>,
     pub(crate) payee_checks: Option<PayeeCheckSettings>,
     pub(crate) iso20022: Option<Iso20022Settings>,
+    pub(crate) timers: Timers,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
 
@@ -101,6 +103,7 @@ impl Api {
                 .as_ref()
                 .map(|it| Webhooks::open(it, &database))
                 .transpose()?,
+            timers: Timers::from_environment()?,
             is_stopping,
             client,
             database,

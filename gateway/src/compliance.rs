@@ -47,7 +47,7 @@ pub(crate) async fn run(api: Arc<Api>) {
             // The check of the database reports an outage.
             tracing::debug!("the open cases are not counted: {error}");
         }
-        tokio::time::sleep(COUNT_INTERVAL).await;
+        tokio::time::sleep(api.timers.poll_interval(COUNT_INTERVAL)).await;
     }
 }
 

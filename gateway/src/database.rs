@@ -45,7 +45,7 @@ pub async fn run(api: Arc<Api>) {
             Err(error) => tracing::error!("{error} ({location})"),
         }
         last = Some(checked);
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        tokio::time::sleep(api.timers.poll_interval(CHECK_INTERVAL)).await;
     }
 }
 

@@ -34,6 +34,7 @@ mod chain_watch;
 mod database;
 mod health;
 mod server;
+mod timers;
 mod tls;
 
 mod access;

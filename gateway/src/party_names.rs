@@ -97,7 +97,7 @@ async fn follow_files(api: &Api) {
             tracing::warn!("names may be missing: {error:#}");
         }
         has_failed = taken.is_err();
-        sleep(FILES_INTERVAL).await;
+        sleep(api.timers.poll_interval(FILES_INTERVAL)).await;
     }
 }
 
@@ -107,7 +107,7 @@ async fn follow_merchants(api: &Api) {
         if let Err(error) = add_merchants(api, &mut count).await {
             tracing::debug!("the names of new merchants are stored later: {error:#}");
         }
-        sleep(MERCHANTS_INTERVAL).await;
+        sleep(api.timers.poll_interval(MERCHANTS_INTERVAL)).await;
     }
 }
 

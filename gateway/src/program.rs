@@ -20,6 +20,7 @@ use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
 use crate::health::{Health, Stage};
 use crate::server::{Gateway, Pages};
 use crate::settings::GatewaySettings;
+use crate::timers::Timers;
 use crate::tls::Tls;
 
 /// How often a starting gateway says that no router answers.
@@ -83,6 +84,7 @@ fn main(load: impl Fn() -> Result<GatewaySettings>, pages: Pages, only_check: bo
         telemetry::install_logs()?;
         let settings = load()?;
         settings.validate()?;
+        Timers::from_environment()?;
         let config = routers::load_config(&settings.client)?;
         let tls = settings.https.clone().map(Tls::load).transpose()?;
         crate::database::location(&settings)?;

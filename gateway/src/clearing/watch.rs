@@ -16,7 +16,7 @@ use crate::limits::{CLEARING_READ_INTERVAL, OLD_CLEARING_READ_INTERVAL, WAIT_DEF
 /// While the HF chain does not answer, the last values stay. `chain_watch` reports that.
 pub async fn run(api: Arc<Api>) -> Infallible {
     loop {
-        let mut pause = CLEARING_READ_INTERVAL;
+        let mut pause = api.timers.poll_interval(CLEARING_READ_INTERVAL);
         if let Err(error) = read(&api).await {
             tracing::debug!(%error, "cover and headroom were not read");
             if matches!(error, AskError::Refused(_)) {

@@ -95,7 +95,7 @@ async fn count_and_remove(api: &Api) {
         if let Err(error) = tidied.await {
             tracing::debug!("the rows of ISO 20022 are not counted or removed: {error}");
         }
-        sleep(COUNT_INTERVAL).await;
+        sleep(api.timers.poll_interval(COUNT_INTERVAL)).await;
     }
 }
 

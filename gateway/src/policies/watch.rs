@@ -29,7 +29,7 @@ pub struct PolicyWatch {
 pub async fn run(api: Arc<Api>) -> Infallible {
     let client = api.client.with_deadline(WAIT_DEFAULT);
     loop {
-        let mut pause = READ_INTERVAL;
+        let mut pause = api.timers.poll_interval(READ_INTERVAL);
         if let Err(error) = api.policies.read(&client).await {
             tracing::debug!(%error, "the policies in force were not read");
             if matches!(error, AskError::Refused(_)) {

@@ -8,7 +8,7 @@ use tributary_reports::times::iso;
 use super::batch::Payload;
 use super::model::{Definition, Delivery, Progress};
 use super::sender::Sender;
-use crate::limits::{WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN, WEBHOOK_RETRY_AFTER_MAX};
+use crate::limits::{WEBHOOK_PAUSE_MAX, WEBHOOK_RETRY_AFTER_MAX};
 
 const GONE: u16 = 410;
 /// A receiver that answers a notice so may not know its type. It must still get its payments.
@@ -67,14 +67,15 @@ pub fn asked_pause(progress: &Progress, now: TimeMs) -> Duration {
 }
 
 /// It doubles. Chance takes off up to a quarter, so that webhooks do not come back together.
-pub fn pause(failures: u32) -> Duration {
-    let doubled = WEBHOOK_PAUSE_MIN.saturating_mul(2_u32.saturating_pow(failures - 1));
+pub fn pause(first: Duration, failures: u32) -> Duration {
+    let doubled = first.saturating_mul(2_u32.saturating_pow(failures - 1));
     doubled.min(WEBHOOK_PAUSE_MAX).mul_f64(rand::random_range(0.75..=1.0))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::WEBHOOK_PAUSE_MIN;
 
     #[test]
     fn a_receiver_gets_the_pause_that_it_asks_for_up_to_a_day() {
@@ -92,7 +93,10 @@ mod tests {
     fn pauses_double_up_to_an_hour() {
         for (failures, seconds) in [(1, 1), (4, 8), (13, 3_600), (u32::MAX, 3_600)] {
             let longest = Duration::from_secs(seconds);
-            assert!((longest * 3 / 4..=longest).contains(&pause(failures)), "{failures}");
+            assert!(
+                (longest * 3 / 4..=longest).contains(&pause(WEBHOOK_PAUSE_MIN, failures)),
+                "{failures}"
+            );
         }
     }
 }

@@ -164,7 +164,8 @@ impl Deliverer<'_> {
                 return Ok(true);
             }
             let asked = asked_pause(&self.progress, wall_clock());
-            if !self.wait(pause(self.progress.failures).max(asked)).await? {
+            let backoff = pause(self.api.timers.webhook_retry, self.progress.failures);
+            if !self.wait(backoff.max(asked)).await? {
                 break;
             }
         }
