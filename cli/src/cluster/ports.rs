@@ -2,7 +2,7 @@
 //! them at a later start, it is replaced. So a cluster's directory can be copied or kept for years.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-use std::ops::Range;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,10 @@ use super::processes::POLL;
 
 /// Below the ports that systems give to outgoing connections. Otherwise a connection of the first
 /// process could take the port of the next one.
-const PORTS: Range<u16> = 16_384..32_768;
+const PORTS: RangeInclusive<u16> = 16_384..=32_767;
+/// Replaces [`PORTS`]. Clusters with separate ranges cannot take the port of each other's stopped
+/// or starting processes.
+const PORTS_VARIABLE: &str = "TRIBUTARY_PORTS";
 const PORT_TRIES_MAX: usize = 1_000;
 /// How long the system may take to free the ports of a killed process.
 const RELEASE_WAIT: Duration = Duration::from_secs(1);
@@ -32,16 +35,22 @@ pub struct FreePorts {
 
 impl FreePorts {
     pub fn next(&mut self) -> anyhow::Result<SocketAddr> {
+        let given = std::env::var_os(PORTS_VARIABLE);
+        let range = given.map_or(Ok(PORTS), |text| parse_range(&text.to_string_lossy()))?;
         for _ in 0..PORT_TRIES_MAX {
-            let next = self.last.map(|last| last + 1).filter(|port| PORTS.contains(port));
-            let port = next.unwrap_or_else(|| rand::random_range(PORTS));
+            let port = match self.last {
+                None => rand::random_range(range.clone()),
+                Some(last) if last < *range.end() => last + 1,
+                Some(_) => *range.start(),
+            };
             self.last = Some(port);
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
             if self.hold(address) {
                 return Ok(address);
             }
         }
-        bail!("no port is free for both TCP and UDP on the loopback interface")
+        let (first, last) = range.into_inner();
+        bail!("no port from {first} to {last} is free for both TCP and UDP on loopback")
     }
 
     /// As [`FreePorts::next`], but none of a topology whose processes may not run.
@@ -63,6 +72,15 @@ impl FreePorts {
             true
         })
     }
+}
+
+fn parse_range(text: &str) -> anyhow::Result<RangeInclusive<u16>> {
+    let range = text
+        .split_once('-')
+        .and_then(|(first, last)| Some(first.parse().ok()?..=last.parse().ok()?));
+    range.filter(|it| !it.is_empty() && !it.contains(&0)).with_context(|| {
+        format!("{PORTS_VARIABLE} is {text:?}: it must be a range of ports, such as 20000-20199")
+    })
 }
 
 /// Replaces the ports of a stopped cluster that other programs use, in the topology and in the
@@ -132,11 +150,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_range_is_two_ascending_ports() {
+        assert_eq!(parse_range("65000-65535").unwrap(), 65_000..=65_535);
+        for text in ["", "20000", "0-9", "9-8", "1-65536", "a-b"] {
+            assert!(parse_range(text).unwrap_err().to_string().contains(PORTS_VARIABLE), "{text}");
+        }
+    }
+
+    #[test]
     fn ports_are_found_once_each_and_not_where_others_hold_them() {
         let (mut ours, mut theirs) = (FreePorts::default(), FreePorts::default());
         let first = ours.next().unwrap();
         // One search crosses the end of the range, the other one begins just before a used port.
-        (ours.last, theirs.last) = (Some(PORTS.end - 2), Some(first.port() - 1));
+        (ours.last, theirs.last) = (Some(PORTS.end() - 1), Some(first.port() - 1));
         let mut found: Vec<_> = (0..20).map(|_| ours.next().unwrap().port()).collect();
         found.extend((0..20).map(|_| theirs.next().unwrap().port()));
         found.push(first.port());
