@@ -7,13 +7,7 @@ use anyhow::Result;
 use clap::Args;
 
 use crate::command::target_dir;
-use crate::{command, setup};
-
-/// Programs that disturb the network and the clocks, with their packages.
-const TOOLS: [(&str, &str); 2] = [("tc", "iproute2"), ("faketime", "faketime")];
-
-/// Set in CI, where a message about omitted faults would not be read.
-const UNATTENDED: &str = "CI";
+use crate::{command, needs};
 
 #[derive(Args)]
 pub struct Options {
@@ -51,7 +45,10 @@ pub struct Options {
 
 /// Builds and runs `chaos`. Fails if the cluster does not recover or a check fails.
 pub fn run(options: &Options) -> Result<()> {
-    install_tools()?;
+    needs::provide("chaos")?;
+    if !needs::system::is_root() {
+        println!("chaos leaves out lost packets and full disks: they need root");
+    }
     command::run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
     let (minutes, seed) = (options.minutes.to_string(), options.seed.to_string());
     let mut chaos = command::program(target_dir()?.join("release").join("chaos"));
@@ -66,22 +63,4 @@ pub fn run(options: &Options) -> Result<()> {
         None => chaos.args(["--chains", &options.chains.to_string()]),
     };
     command::run(if options.shortcuts { chaos.arg("--shortcuts") } else { &mut chaos })
-}
-
-/// Installs the tools that the faults need, and prints which faults will be left out.
-///
-/// # Errors
-/// Only in CI as root on Debian, if a package cannot be installed: a run without these faults would
-/// pass unnoticed there.
-pub fn install_tools() -> Result<()> {
-    if let Err(error) = setup::install_tools(&TOOLS) {
-        if std::env::var_os(UNATTENDED).is_some() && setup::can_install() {
-            return Err(error.context("chaos would leave out faults"));
-        }
-        println!("chaos leaves out lost packets or wrong clocks: {error:#}");
-    }
-    if !setup::is_root() {
-        println!("chaos leaves out lost packets and full disks: they need root");
-    }
-    Ok(())
 }

@@ -4,17 +4,20 @@
 //! without the variables that `cargo run` sets. Some build scripts depend on these variables and
 //! would rebuild half of the tree.
 
-use std::env;
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::{env, fs, thread};
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
 /// Prefixes of the variables that `cargo run` sets for a program.
 const CARGO_RUN_PREFIXES: [&str; 3] = ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_BIN_"];
+
+/// A longer command line is cut off in messages.
+const LINE_BYTES_MAX: usize = 240;
 
 /// The root folder of this checkout.
 #[must_use]
@@ -55,12 +58,45 @@ where
     command
 }
 
-/// A cargo that gets only the time that other processes leave.
+/// A call of a program that gets only the time that other processes leave.
 #[must_use]
-pub fn background_cargo(arguments: &[&str]) -> Command {
+pub fn niced(name: impl AsRef<OsStr>) -> Command {
     let mut nice = program("nice");
-    nice.args(["-n", "19"]).arg(cargo_path()).args(arguments).arg("--quiet");
+    nice.args(["-n", "19"]).arg(name);
     nice
+}
+
+#[must_use]
+pub fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
+}
+
+/// A temporary folder that is removed when dropped.
+pub struct Scratch(PathBuf);
+
+impl Scratch {
+    pub fn new(purpose: &str) -> Result<Self> {
+        Self::within(&env::temp_dir(), purpose)
+    }
+
+    pub fn within(parent: &Path, purpose: &str) -> Result<Self> {
+        let path = parent.join(format!("tributary-{purpose}-{}", std::process::id()));
+        fs::create_dir(&path).with_context(|| format!("creating {}", path.display()))?;
+        Ok(Self(path))
+    }
+
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir_all(&self.0) {
+            eprintln!("cannot remove {}: {error}", self.0.display());
+        }
+    }
 }
 
 /// A call of a program in the root folder, without input.
@@ -105,8 +141,40 @@ pub fn read(command: &mut Command) -> Result<String> {
 
 /// Cargo's metadata of the workspace, without dependencies.
 pub fn metadata() -> Result<Value> {
+    metadata_of(&root())
+}
+
+fn metadata_of(workspace: &Path) -> Result<Value> {
     let mut cargo = cargo(["metadata", "--no-deps", "--format-version", "1"]);
-    serde_json::from_str(&read(&mut cargo)?).context("cargo metadata")
+    serde_json::from_str(&read(cargo.current_dir(workspace))?).context("cargo metadata")
+}
+
+/// A library, program, test or example of a package.
+pub struct Target {
+    pub package: String,
+    pub manifest: String,
+    /// Cargo's word, such as `lib`, `bin` or `test`.
+    pub kind: String,
+    pub name: String,
+    pub is_tested: bool,
+}
+
+/// The targets of all packages of a workspace.
+pub fn targets(workspace: &Path) -> Result<Vec<Target>> {
+    let text = |value: &Value| value.as_str().map(str::to_owned).context("cargo metadata: no text");
+    let (metadata, mut targets) = (metadata_of(workspace)?, Vec::new());
+    for package in metadata["packages"].as_array().context("cargo metadata: no packages")? {
+        for target in package["targets"].as_array().context("cargo metadata: no targets")? {
+            targets.push(Target {
+                package: text(&package["name"])?,
+                manifest: text(&package["manifest_path"])?,
+                kind: text(&target["kind"][0])?,
+                name: text(&target["name"])?,
+                is_tested: target["test"] == true,
+            });
+        }
+    }
+    Ok(targets)
 }
 
 /// Cargo's target directory.
@@ -174,7 +242,11 @@ pub fn all(outcomes: impl IntoIterator<Item = Result<()>>) -> Result<()> {
 pub fn line(command: &Command) -> String {
     let name = Path::new(command.get_program()).file_name().unwrap_or(command.get_program());
     let words = std::iter::once(name).chain(command.get_args());
-    words.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ")
+    let mut line = words.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ");
+    if line.len() > LINE_BYTES_MAX {
+        line.replace_range(line.floor_char_boundary(LINE_BYTES_MAX).., "…");
+    }
+    line
 }
 
 #[cfg(test)]

@@ -2,11 +2,12 @@
 
 use anyhow::Result;
 
-use crate::{command, reference};
+use crate::{command, needs, reference};
 
 /// Formats, applies clippy's machine-applicable suggestions, formats again, and writes the generated
 /// files. If a step fails, earlier changes stay.
 pub fn run() -> Result<()> {
+    needs::provide("fix")?;
     // Code that does not compile yet can still be formatted, so this comes first.
     format()?;
     command::run(&mut command::cargo([

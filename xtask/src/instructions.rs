@@ -16,7 +16,7 @@ use clap::Args;
 use toml::Table;
 
 use crate::command::target_dir;
-use crate::{command, scripts, setup};
+use crate::{command, needs, scripts};
 
 /// The stored figures, from the root of the checkout.
 const STORED: &str = "xtask/instructions.toml";
@@ -39,19 +39,17 @@ pub struct Options {
 /// Counts every stored case.
 ///
 /// # Errors
-/// A case takes many more instructions than stored, or a program fails. If callgrind is missing,
-/// nothing is counted, which is an error in CI only.
+/// A case takes many more instructions than stored, or a program fails.
 pub fn run(options: &Options) -> Result<()> {
-    if let Err(error) = setup::install_tools(&[("valgrind", "valgrind"), ("curl", "curl")]) {
-        if env::var_os("CI").is_some() {
-            return Err(error);
-        }
-        println!("instructions not counted: {error:#}");
-        return Ok(());
-    }
+    needs::provide("instructions")?;
     if !options.built {
         scripts::build_programs(&["--example", "execution"])?;
     }
+    check(options)
+}
+
+/// Counts with the programs that are already built.
+pub fn check(options: &Options) -> Result<()> {
     let text = fs::read_to_string(command::root().join(STORED)).context(STORED)?;
     let stored: Table = text.parse().context(STORED)?;
     let example = target_dir()?.join("release/examples/execution");

@@ -1,6 +1,6 @@
 //! `cargo xtask`: the repository's development tasks.
 //!
-//! `fix` and `reference` rewrite files. The gates (`test`, `tidy`) only read them. No dependency of
+//! `fix` and `reference` rewrite files. `test`, `check` and `tidy` only read them. No dependency of
 //! this crate needs C++ or libclang, because `setup` installs those.
 
 use std::env;
@@ -11,6 +11,7 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 use xtask::{command, optimize};
 
+mod api;
 mod chaos;
 mod cluster;
 mod coverage;
@@ -19,12 +20,11 @@ mod deny;
 mod fix;
 mod fuzz;
 mod helm;
-mod history_tools;
 mod instructions;
 mod lines;
+mod needs;
 mod package;
 mod pages;
-mod programs;
 mod readme;
 mod reference;
 mod repository;
@@ -48,7 +48,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Install what the build lacks (Debian packages, Rust components, RocksDB)
+    /// Install what the build lacks (a C++ compiler, libclang, RocksDB)
     Setup {
         /// Only print the commands
         #[arg(long)]
@@ -62,8 +62,12 @@ enum Task {
     },
     /// Build `tributary` as an archive and as a Debian package
     Package(package::Options),
-    /// Run everything that CI runs
+    /// Run the tests that need only what the demo needs
     Test(test::Options),
+    /// Run all other checks of CI: lints, browsers, SDKs, PostgreSQL, packages, old releases, Helm
+    Check(test::Options),
+    /// Check that the libraries keep the public Rust API of the last release
+    Api(api::Options),
     /// Check the Python and TypeScript SDKs and the examples, with a real cluster
     Sdks(sdks::Options),
     /// Test the web pages in Chromium
@@ -102,10 +106,12 @@ enum Task {
 fn main() -> ExitCode {
     let outcome = match Arguments::parse().task {
         Task::Setup { print: true } => setup::print(),
-        Task::Setup { print: false } => setup::install(),
+        Task::Setup { print: false } => setup::prepare_build(),
         Task::Demo { once } => demo::run(once),
         Task::Package(options) => package::run(&options),
-        Task::Test(options) => return test::run(&options),
+        Task::Test(options) => return test::run(test::Suite::Test, &options),
+        Task::Check(options) => return test::run(test::Suite::Check, &options),
+        Task::Api(options) => api::run_task(&options),
         Task::Pages(options) => pages::run_task(&options),
         Task::Sdks(options) => sdks::run_task(&options),
         Task::Helm(options) => helm::run_task(&options),

@@ -15,7 +15,9 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 
 use crate::command::{self, target_dir};
-use crate::setup;
+use crate::needs::system::is_program;
+use crate::tally::Tally;
+use crate::{needs, setup};
 
 /// Programs that `tributary` has replaced. It knows which subcommand each name stands for.
 const OLD_NAMES: [&str; 5] = ["shard-node", "hf-aggregator", "router", "relay", "loadtest"];
@@ -47,6 +49,10 @@ const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
 
+/// The level of gzip for packages that users download, and for those that are only tried.
+const COMPRESSION: u8 = 6;
+const TRIAL_COMPRESSION: u8 = 1;
+
 struct Packages {
     archive: PathBuf,
     /// `None` if Debian's tools are missing.
@@ -63,11 +69,14 @@ pub struct Options {
 /// Builds the program and both packages.
 pub fn run(options: &Options) -> Result<()> {
     setup::prepare_build()?;
+    needs::provide("package")?;
     command::run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
-    let packages = create()?;
+    let mut tally = Tally::default();
+    let packages = create(COMPRESSION, &mut tally)?;
     if options.check {
-        try_outside(&packages)?;
+        try_outside(&packages, &mut tally)?;
     }
+    tally.omissions.iter().for_each(|omission| println!("left out {omission}"));
     for package in [Some(&packages.archive), packages.debian.as_ref()].into_iter().flatten() {
         println!("{}", package.display());
     }
@@ -75,25 +84,19 @@ pub fn run(options: &Options) -> Result<()> {
 }
 
 /// Packs the program that is already built, and tries both packages outside the checkout.
-pub fn check() -> Result<()> {
-    try_outside(&create()?)
+pub fn check(tally: &mut Tally) -> Result<()> {
+    try_outside(&create(TRIAL_COMPRESSION, tally)?, tally)
 }
 
-fn try_outside(packages: &Packages) -> Result<()> {
-    let folder = std::env::temp_dir().join(format!("tributary-package-{}", std::process::id()));
-    fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
-    let tried = try_packages(packages, &folder);
-    fs::remove_dir_all(&folder).with_context(|| folder.display().to_string())?;
-    tried
-}
-
-fn try_packages(packages: &Packages, folder: &Path) -> Result<()> {
+fn try_outside(packages: &Packages, tally: &mut Tally) -> Result<()> {
+    let scratch = command::Scratch::new("package")?;
+    let folder = scratch.path();
     let unpacked = folder.join("archive");
     fs::create_dir(&unpacked)?;
     let mut tar = command::program("tar");
     tar.args(["--extract", "--strip-components=1", "--directory"]).arg(&unpacked);
     command::run(tar.arg("--file").arg(&packages.archive))?;
-    try_installed(&unpacked).context("the archive")?;
+    try_installed(&unpacked, tally).context("the archive")?;
     let Some(debian) = &packages.debian else { return Ok(()) };
     let field =
         |name| command::read(command::program("dpkg-deb").arg("--field").arg(debian).arg(name));
@@ -104,10 +107,10 @@ fn try_packages(packages: &Packages, folder: &Path) -> Result<()> {
     }
     let extracted = folder.join("debian");
     command::run(command::program("dpkg-deb").arg("--extract").arg(debian).arg(&extracted))?;
-    try_installed(&extracted.join("usr")).context("the Debian package")
+    try_installed(&extracted.join("usr"), tally).context("the Debian package")
 }
 
-fn create() -> Result<Packages> {
+fn create(compression: u8, tally: &mut Tally) -> Result<Packages> {
     let program = target_dir()?.join("release/tributary");
     let text = command::read(command::program(&program).arg("--version"))?;
     let version = version::of_program(&text)?;
@@ -121,20 +124,18 @@ fn create() -> Result<Packages> {
 
     let archive = folder.join(format!("{name}-{}-linux.tar.gz", std::env::consts::ARCH));
     let mut tar = command::program("tar");
-    tar.args(["--create", "--gzip", "--sort=name", "--owner=0", "--group=0", "--file"]);
+    tar.arg(format!("--use-compress-program=gzip -{compression}"));
+    tar.args(["--create", "--sort=name", "--owner=0", "--group=0", "--file"]);
     command::run(tar.arg(&archive).arg("--directory").arg(&folder).arg(&name))?;
 
-    if let Err(error) = setup::install_program("dpkg-shlibdeps", "dpkg-dev") {
-        if std::env::var_os("CI").is_some() {
-            return Err(error);
-        }
-        println!("no Debian package is built: {error:#}");
+    if !is_program("dpkg-shlibdeps") {
+        tally.skip("the Debian package: it needs dpkg-dev".to_owned());
         return Ok(Packages { archive, debian: None });
     }
     let root = folder.join("root");
     fs::create_dir(&root)?;
     fs::rename(&files, root.join("usr"))?;
-    let debian = create_debian(&root, &version)?;
+    let debian = create_debian(&root, &version, compression)?;
     fs::remove_dir_all(&root)?;
     Ok(Packages { archive, debian: Some(debian) })
 }
@@ -182,7 +183,7 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     )
 }
 
-fn create_debian(root: &Path, version: &str) -> Result<PathBuf> {
+fn create_debian(root: &Path, version: &str, compression: u8) -> Result<PathBuf> {
     let (templates, control) = (command::root().join("deploy/debian"), root.join("DEBIAN"));
     let architecture = command::read(command::program("dpkg").arg("--print-architecture"))?;
     let architecture = architecture.trim();
@@ -201,7 +202,8 @@ fn create_debian(root: &Path, version: &str) -> Result<PathBuf> {
     let package = root.with_file_name(format!("tributary_{version}_{architecture}.deb"));
     let mut dpkg = command::program("dpkg-deb");
     // The default, xz, takes four times as long.
-    dpkg.args(["-Zgzip", "--root-owner-group", "--build"]).arg(root).arg(&package);
+    dpkg.args(["-Zgzip", &format!("-z{compression}")]);
+    dpkg.args(["--root-owner-group", "--build"]).arg(root).arg(&package);
     command::read(&mut dpkg)?;
     Ok(package)
 }
@@ -221,7 +223,7 @@ fn libraries(root: &Path) -> Result<String> {
     Ok(found.to_owned())
 }
 
-fn try_installed(prefix: &Path) -> Result<()> {
+fn try_installed(prefix: &Path, tally: &mut Tally) -> Result<()> {
     let program = |name: &str| {
         let mut program = command::program(prefix.join("bin").join(name));
         program.current_dir(prefix).env("TMPDIR", prefix);
@@ -236,13 +238,13 @@ fn try_installed(prefix: &Path) -> Result<()> {
     ensure!(prefix.join("share/man/man1/tributary.1").is_file(), "there is no manual page");
     let completions = prefix.join(COMPLETIONS[0].1);
     command::run(command::program("bash").arg("-n").arg(completions))?;
-    check_unit(prefix)
+    check_unit(prefix, tally)
 }
 
 /// systemd looks for the program in `/usr/bin`, where it is not installed now.
-fn check_unit(prefix: &Path) -> Result<()> {
-    if !command::succeeds(command::program("systemd-analyze").arg("--version")) {
-        println!("the unit is not checked: systemd-analyze is missing");
+fn check_unit(prefix: &Path, tally: &mut Tally) -> Result<()> {
+    if !is_program("systemd-analyze") {
+        tally.skip("the systemd unit: it needs systemd-analyze".to_owned());
         return Ok(());
     }
     let text = fs::read_to_string(prefix.join("lib/systemd/system").join(UNIT)).context(UNIT)?;

@@ -6,9 +6,7 @@ use anyhow::Result;
 
 use crate::command::{self, program, run};
 use crate::tally::{Runner, Tally};
-use crate::{scripts, setup};
-
-pub const PROGRAMS: [(&str, &str); 1] = [("chromium", "chromium")];
+use crate::{needs, scripts};
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -21,24 +19,13 @@ pub struct Options {
 }
 
 pub fn run_task(options: &Options) -> Result<()> {
-    scripts::install_programs(&PROGRAMS)?;
+    needs::provide("pages")?;
     let tributary = scripts::program_or_built(options.program.as_deref())?;
     check(&tributary, options.screenshots.as_deref(), &mut Tally::default())
 }
 
-/// For `cargo xtask test`, which has built the programs.
-pub fn gate(tally: &mut Tally) -> Result<()> {
-    match scripts::install_programs(&PROGRAMS) {
-        Err(error) if !setup::can_install() => {
-            tally.skip(format!("all tests: {error:#}"));
-            Ok(())
-        }
-        installed => installed.and_then(|()| check(&scripts::built_program()?, None, tally)),
-    }
-}
-
-fn check(tributary: &Path, screenshots: Option<&Path>, tally: &mut Tally) -> Result<()> {
-    let tools = scripts::install_tools()?;
+pub fn check(tributary: &Path, screenshots: Option<&Path>, tally: &mut Tally) -> Result<()> {
+    let tools = needs::scripts_dir()?;
     let python = |words: &str| {
         let mut python = program(tools.join("venv/bin/python"));
         python.current_dir(command::root().join("tests/browser"));

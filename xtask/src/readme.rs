@@ -7,13 +7,12 @@
 
 use std::env;
 use std::fs;
-use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 
 use crate::command;
 
-/// Set for the commands of the README, such as `cargo xtask test`, so that they do not test the
+/// Set for the commands of the README, such as `cargo xtask check`, so that they do not test the
 /// README again.
 const RUNNING: &str = "TRIBUTARY_README_IS_RUNNING";
 
@@ -39,12 +38,12 @@ pub fn run() -> Result<()> {
             println!("README.md:{}: not run: {reason}", block.line);
         }
     }
-    let scratch = Scratch::create()?;
-    let script = scratch.0.join("readme.sh");
+    let scratch = command::Scratch::new("readme")?;
+    let script = scratch.path().join("readme.sh");
     fs::write(&script, render(&blocks)).context("writing the README's commands")?;
     let mut shell = command::program("timeout");
     shell.args(["--kill-after=10", SECONDS_MAX, "bash"]).arg(&script);
-    shell.env("TMPDIR", &scratch.0).env(RUNNING, "1");
+    shell.env("TMPDIR", scratch.path()).env(RUNNING, "1");
     command::run(&mut shell).context("the README's commands failed after the last line shown")
 }
 
@@ -98,25 +97,6 @@ fn render(blocks: &[Block]) -> String {
         script.push_str(&block.commands);
     }
     script
-}
-
-/// A temporary folder that is removed when dropped.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn create() -> Result<Self> {
-        let path = env::temp_dir().join(format!("tributary-readme-{}", std::process::id()));
-        fs::create_dir(&path).with_context(|| format!("creating {}", path.display()))?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("cannot remove {}: {error}", self.0.display());
-        }
-    }
 }
 
 #[cfg(test)]

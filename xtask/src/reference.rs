@@ -1,7 +1,8 @@
 //! `cargo xtask reference`: writes the files that are generated from the code.
 //!
 //! Some pages are read from the sources, so they need no build. The other files are printed by the
-//! program. Each file has a test beside its generator, which fails if the file is out of date.
+//! program. `cargo xtask tidy` fails if one of the former is out of date, and a test beside its
+//! generator if one of the latter is.
 
 mod items;
 mod metrics;
@@ -78,17 +79,12 @@ fn table<const N: usize>(columns: [&str; N], rows: &[[String; N]]) -> String {
     [line(columns), line(["---"; N])].into_iter().chain(rows).collect()
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_pages_are_up_to_date() {
-        let repository = Repository::read().unwrap();
-        for (path, generate) in FROM_SOURCE {
-            let page = generate(&repository).context(path).unwrap();
-            let is_same = repository.files.get(path) == Some(&Some(page));
-            assert!(is_same, "{path} is out of date: run `cargo xtask reference --no-build`");
-        }
+/// Fails if a page that is generated from the sources alone is outdated.
+pub fn check(repository: &Repository) -> Result<()> {
+    for (path, generate) in FROM_SOURCE {
+        let page = generate(repository).context(path)?;
+        let is_same = repository.files.get(path) == Some(&Some(page));
+        anyhow::ensure!(is_same, "{path} is out of date: run `cargo xtask reference --no-build`");
     }
+    Ok(())
 }

@@ -178,12 +178,14 @@ fn compile(sources: &Path, lz4: &Path, scratch: &Path) -> Result<()> {
     for folder in [&sources.join("rocksdb/include"), &sources.join("rocksdb"), sources, lz4] {
         includes.extend(["-I".into(), folder.as_os_str().to_owned()]);
     }
-    let next = AtomicUsize::new(0);
+    let (next, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let work = || -> Result<()> {
         while let Some((unit, level)) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
             let mut compiler = command::program("c++");
             compiler.arg(level).args(FLAGS).args(&includes).arg("-c").arg(unit);
             command::run(compiler.arg("-o").arg(unit.with_extension("o")))?;
+            let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+            println!("compiled part {done} of {} of RocksDB", units.len());
         }
         Ok(())
     };
@@ -257,7 +259,7 @@ fn top_folder(source: &str) -> &str {
 
 /// Number of compilers for which there are cores and memory.
 fn jobs() -> usize {
-    let cores = thread::available_parallelism().map_or(1, usize::from);
+    let cores = command::cores();
     let memory = fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let free = memory.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
     let free = free.and_then(|rest| rest.trim().trim_end_matches(" kB").parse::<u64>().ok());

@@ -11,12 +11,10 @@ use anyhow::{Context, Result};
 
 use crate::cluster::{Cluster, Gateway};
 use crate::command::{self, program, run};
-use crate::scripts::{self, NPM_INSTALL};
+use crate::needs;
+use crate::scripts::{self, NPM_OPTIONS};
 use crate::tally::{Runner, Tally};
-use crate::{helm, setup};
 
-pub const PROGRAMS: [(&str, &str); 3] =
-    [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
 const GENERATED: [&str; 4] = [
     "python/tributary_api/aio.py",
     "python/tributary_api/models.py",
@@ -35,30 +33,19 @@ pub struct Options {
 }
 
 pub fn run_task(options: &Options) -> Result<()> {
-    scripts::install_programs(&PROGRAMS)?;
+    needs::provide("sdks")?;
     let tributary = scripts::program_or_built(options.program.as_deref())?;
     check(&tributary, options.write, &mut Tally::default())
 }
 
-/// For `cargo xtask test`, which has built the programs.
-pub fn gate(tally: &mut Tally) -> Result<()> {
-    match scripts::install_programs(&PROGRAMS) {
-        Err(error) if !setup::can_install() => {
-            tally.skip(format!("all tests: {error:#}"));
-            Ok(())
-        }
-        installed => installed.and_then(|()| check(&scripts::built_program()?, false, tally)),
-    }
-}
-
 /// Outdated files and lints do not keep the tests from running.
-fn check(tributary: &Path, write: bool, tally: &mut Tally) -> Result<()> {
-    let scratch = Scratch::new(scripts::install_tools()?)?;
+pub fn check(tributary: &Path, write: bool, tally: &mut Tally) -> Result<()> {
+    let scratch = Scratch::new(needs::scripts_dir()?)?;
     let generated = scratch.generate(write);
     let tested = scratch
         .install()
         .and_then(|()| command::all([scratch.lint(), test(&scratch, tributary, tally)]));
-    command::all([generated, tested, helm::lint(&scratch.tools)])
+    command::all([generated, tested])
 }
 
 fn test(scratch: &Scratch, tributary: &Path, tally: &mut Tally) -> Result<()> {
@@ -120,7 +107,11 @@ impl Scratch {
         run(self.python("pip").args(pip).arg("--target").arg(self.folder.join("site")))?;
         let archive =
             command::read(self.command("npm").args(["pack", "--silent", "./typescript"]))?;
-        run(self.command("npm").args(NPM_INSTALL).args(["--offline", "--prefix=.", archive.trim()]))
+        run(self.command("npm").arg("install").args(NPM_OPTIONS).args([
+            "--offline",
+            "--prefix=.",
+            archive.trim(),
+        ]))
     }
 
     fn lint(&self) -> Result<()> {

@@ -5,172 +5,103 @@
 //! program could not have been built without one.
 //!
 //! The checks only look at files, so they are fast enough to run before `demo` and `test`. On
-//! Debian, root gets the packages installed. Other users get the command to run.
+//! Debian, root gets the two packages installed. Everyone else gets the command to run.
 
 use std::env;
 use std::ffi::OsStr;
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail, ensure};
 
-use crate::{command, rocksdb};
+use crate::needs::system::{apt_install, children, is_program, is_root};
+use crate::rocksdb;
 
-/// A program or library that the build needs.
-struct Need {
-    what: &'static str,
-    package: &'static str,
-    /// The crates that need it. If `Cargo.lock` has none of them, it is not needed.
-    crates: &'static [&'static str],
-    is_present: fn() -> bool,
-}
-
-const NEEDS: [Need; 2] = [
-    Need {
-        what: "a C++ compiler (c++)",
-        package: "g++",
-        crates: &["librocksdb-sys"],
-        is_present: || is_program("c++"),
-    },
-    Need {
-        what: "libclang with its headers",
-        package: "libclang-dev",
-        crates: &["bindgen"],
-        is_present: has_libclang,
-    },
+/// Each package manager, its arguments, and its packages of the C++ compiler and of libclang.
+const MANAGERS: [(&str, &str, [&str; 2]); 6] = [
+    ("dnf", "install", ["gcc-c++", "clang-devel"]),
+    ("yum", "install", ["gcc-c++", "clang-devel"]),
+    ("zypper", "install", ["gcc-c++", "clang-devel"]),
+    ("apt-get", "install --no-install-recommends", ["g++", "libclang-dev"]),
+    ("pacman", "-S --needed", ["gcc", "clang"]),
+    ("apk", "add", ["g++", "clang-dev"]),
 ];
-
-/// Parts of the Rust toolchain that rustup's minimal profile leaves out.
-const COMPONENTS: [(&str, &str); 2] = [("clippy", "cargo-clippy"), ("rustfmt", "cargo-fmt")];
-
-/// Installs what the build and the gates lack. Fails if this user cannot install it.
-pub fn install() -> Result<()> {
-    install_components()?;
-    prepare_build()
-}
-
-fn install_components() -> Result<()> {
-    let missing = missing_components();
-    if missing.is_empty() {
-        return Ok(());
-    }
-    command::run(command::program("rustup").args(["component", "add"]).args(&missing))
-        .with_context(|| format!("the gates need {} of the Rust toolchain", missing.join(", ")))
-}
+const LIBRARY_FOLDERS: [&str; 4] = ["usr/lib", "usr/lib64", "usr/local/lib", "usr/local/lib64"];
+const NEEDED: &str = "the build needs a C++ compiler (c++), and libclang with its headers. \
+    If libclang is in an unusual folder, set LIBCLANG_PATH";
 
 /// Installs what the build lacks, and compiles RocksDB if necessary.
 pub fn prepare_build() -> Result<()> {
-    install_packages()?;
+    match missing_packages()? {
+        Some(missing) if missing.manager == "apt-get" && is_root() => {
+            apt_install(&missing.packages)?
+        }
+        Some(missing) => {
+            bail!("{NEEDED}. This installs what is missing:\n\n    {}\n", missing.line)
+        }
+        None => {}
+    }
     rocksdb::prepare()
 }
 
-fn install_packages() -> Result<()> {
-    let missing = missing_needs()?;
-    if missing.is_empty() {
-        return Ok(());
-    }
-    let what = missing.iter().map(|need| need.what).collect::<Vec<_>>().join(", ");
-    let packages: Vec<&str> = missing.iter().map(|need| need.package).collect();
-    if !is_program("apt-get") {
-        bail!("the build needs {what}; on Debian the packages are called {}", packages.join(" "));
-    }
-    if !is_root() {
-        bail!("the build needs {what}; this installs it:\n\n    {}\n", apt_line(&packages));
-    }
-    println!("installing {}", packages.join(" "));
-    apt_install(&packages)
-}
-
-/// Installs a program that a command needs, if it is missing.
-pub fn install_program(name: &str, package: &str) -> Result<()> {
-    if is_program(name) {
-        return Ok(());
-    }
-    if !is_program("apt-get") {
-        bail!("{name} is needed; on Debian the package is called {package}");
-    }
-    if !is_root() {
-        bail!("{name} is needed; this installs it:\n\n    {}\n", apt_line(&[package]));
-    }
-    println!("installing {package}");
-    apt_install(&[package])
-}
-
-/// Installs those of the programs that are missing. Each is given with its package.
-pub fn install_tools(tools: &[(&str, &'static str)]) -> Result<()> {
-    let missing = tools.iter().filter(|(program, _)| !is_program(program));
-    let packages: Vec<&str> = missing.map(|(_, package)| *package).collect();
-    if packages.is_empty() {
-        return Ok(());
-    }
-    if !can_install() {
-        bail!("some tools are missing; this installs them:\n\n    {}\n", apt_line(&packages));
-    }
-    println!("installing {}", packages.join(" "));
-    apt_install(&packages)
-}
-
-/// Prints the commands that would install what is missing.
+/// Prints the command that would install what is missing.
 pub fn print() -> Result<()> {
-    let components = missing_components();
-    if !components.is_empty() {
-        println!("rustup component add {}", components.join(" "));
-    }
-    let packages: Vec<&str> = missing_needs()?.iter().map(|need| need.package).collect();
-    if !packages.is_empty() {
-        println!("{}", apt_line(&packages));
+    if let Some(missing) = missing_packages()? {
+        println!("{}", missing.line);
     }
     Ok(())
 }
 
-fn missing_needs() -> Result<Vec<&'static Need>> {
-    let path = command::root().join("Cargo.lock");
-    let lock = fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
-    Ok(NEEDS.iter().filter(|need| is_wanted(need, &lock) && !(need.is_present)()).collect())
+struct Installation {
+    manager: &'static str,
+    packages: Vec<&'static str>,
+    /// The command for the user to type.
+    line: String,
 }
 
-fn is_wanted(need: &Need, lock: &str) -> bool {
-    need.crates.iter().any(|name| lock.contains(&format!("\nname = \"{name}\"\n")))
+fn missing_packages() -> Result<Option<Installation>> {
+    ensure!(
+        cfg!(target_os = "linux"),
+        "Tributary needs Linux. Use a Linux container or a virtual machine."
+    );
+    let has_libclang = env::var_os("LIBCLANG_PATH").is_some() || has_libclang(Path::new("/"));
+    installation([is_program("c++"), has_libclang], is_program, is_root())
 }
 
-fn missing_components() -> Vec<&'static str> {
-    let toolchain = command::cargo_path().parent().map(Path::to_path_buf).unwrap_or_default();
-    let missing = COMPONENTS.iter().filter(|(_, binary)| !toolchain.join(binary).is_file());
-    missing.filter(|(_, binary)| !is_program(binary)).map(|(component, _)| *component).collect()
-}
-
-#[must_use]
-pub fn is_program(name: &str) -> bool {
-    let path = env::var_os("PATH").unwrap_or_default();
-    // Debian keeps the programs of PostgreSQL's server out of the path.
-    let postgres = children(Path::new("/usr/lib/postgresql")).into_iter().map(|it| it.join("bin"));
-    env::split_paths(&path).chain(postgres).any(|folder| folder.join(name).is_file())
-}
-
-/// Searches for libclang like bindgen does. It also needs the compiler's own headers (`stddef.h`)
-/// to parse those of RocksDB.
-fn has_libclang() -> bool {
-    if env::var_os("LIBCLANG_PATH").is_some() {
-        return true;
+fn installation(
+    present: [bool; 2],
+    is_program: impl Fn(&str) -> bool,
+    is_root: bool,
+) -> Result<Option<Installation>> {
+    if present == [true; 2] {
+        return Ok(None);
     }
-    let llvms = children(Path::new("/usr/lib")).into_iter().filter(|path| is_llvm(path));
-    let llvms: Vec<PathBuf> = llvms.collect();
-    let has_headers = llvms.iter().any(|llvm| {
-        let versions = children(&llvm.join("lib/clang"));
-        versions.iter().any(|version| version.join("include/stddef.h").is_file())
-    });
-    let mut folders = vec![PathBuf::from("/usr/lib"), PathBuf::from("/usr/local/lib")];
-    folders.extend(children(Path::new("/usr/lib")));
-    folders.extend(llvms.iter().map(|llvm| llvm.join("lib")));
-    has_headers
+    let Some((manager, arguments, packages)) = MANAGERS.into_iter().find(|it| is_program(it.0))
+    else {
+        bail!(NEEDED);
+    };
+    let packages: Vec<_> =
+        packages.into_iter().zip(present).filter(|it| !it.1).map(|it| it.0).collect();
+    let sudo = if is_root { "" } else { "sudo " };
+    let mut line = format!("{sudo}{manager} {arguments} {}", packages.join(" "));
+    if manager == "apt-get" {
+        line = format!("{sudo}apt-get update && {line}");
+    }
+    Ok(Some(Installation { manager, packages, line }))
+}
+
+/// Searches for libclang below `root`. bindgen also needs the compiler's own headers (`stddef.h`) to
+/// parse those of RocksDB.
+fn has_libclang(root: &Path) -> bool {
+    let mut folders: Vec<PathBuf> = LIBRARY_FOLDERS.map(|it| root.join(it)).into();
+    // These include `x86_64-linux-gnu` and `llvm-14`, and Gentoo has `llvm/19`.
+    let parents = folders.iter().flat_map(|it| [it.clone(), it.join("llvm")]);
+    let below: Vec<_> = parents.flat_map(|it| children(&it)).collect();
+    folders.extend(below.into_iter().flat_map(|it| [it.join("lib"), it.join("lib64"), it]));
+    let mut versions = folders.iter().flat_map(|folder| children(&folder.join("clang")));
+    versions.any(|version| version.join("include/stddef.h").is_file())
         && folders.iter().flat_map(|folder| children(folder)).any(|path| {
             path.file_name().and_then(OsStr::to_str).is_some_and(is_libclang) && path.is_file()
         })
-}
-
-fn is_llvm(path: &Path) -> bool {
-    path.file_name().and_then(OsStr::to_str).is_some_and(|name| name.starts_with("llvm"))
 }
 
 fn is_libclang(name: &str) -> bool {
@@ -180,59 +111,12 @@ fn is_libclang(name: &str) -> bool {
     })
 }
 
-/// The entries of a folder. Empty if it cannot be read.
-fn children(folder: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
-    entries.filter_map(|entry| entry.ok().map(|entry| entry.path())).collect()
-}
-
-/// Whether this user can install Debian packages.
-#[must_use]
-pub fn can_install() -> bool {
-    is_program("apt-get") && is_root()
-}
-
-#[must_use]
-pub fn is_root() -> bool {
-    command::program("id").arg("-u").output().is_ok_and(|output| output.stdout == b"0\n")
-}
-
-fn apt_line(packages: &[&str]) -> String {
-    let install = format!(
-        "apt-get update && apt-get install -y --no-install-recommends {}",
-        packages.join(" ")
-    );
-    if is_root() { install } else { format!("sudo sh -c '{install}'") }
-}
-
-fn apt_install(packages: &[&str]) -> Result<()> {
-    // Gates run side by side, and a second apt would fail.
-    static APT: Mutex<()> = Mutex::new(());
-    let _alone = APT.lock().unwrap_or_else(PoisonError::into_inner);
-    if !has_package_lists() {
-        command::run(command::program("apt-get").arg("update"))?;
-    }
-    let install = || {
-        let mut apt = command::program("apt-get");
-        apt.args(["install", "-y", "--no-install-recommends"]).args(packages);
-        command::run(apt.env("DEBIAN_FRONTEND", "noninteractive"))
-    };
-    // With old package lists, files may be missing on the mirror. Try again with new lists.
-    install().or_else(|_| {
-        command::run(command::program("apt-get").arg("update"))?;
-        install()
-    })
-}
-
-fn has_package_lists() -> bool {
-    children(Path::new("/var/lib/apt/lists"))
-        .iter()
-        .any(|path| path.to_string_lossy().contains("_Packages"))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+    use crate::command::Scratch;
 
     #[test]
     fn only_the_c_interface_of_clang_is_libclang() {
@@ -245,16 +129,33 @@ mod tests {
     }
 
     #[test]
-    fn a_package_is_wanted_only_while_a_crate_needs_it() {
-        let lock = "[[package]]\nname = \"bindgen\"\nversion = \"0.72.1\"\n";
-        let wanted: Vec<_> =
-            NEEDS.iter().filter(|need| is_wanted(need, lock)).map(|need| need.package).collect();
-        assert_eq!(wanted, ["libclang-dev"]);
+    fn libclang_is_found_in_the_layout_of_each_distribution_but_not_without_headers() {
+        for (name, library, headers) in [
+            ("debian", "lib/x86_64-linux-gnu/libclang-14.so.1", "lib/llvm-14/lib/clang/14.0.6"),
+            ("fedora", "lib64/llvm20/lib64/libclang.so.20.1", "lib/clang/20"),
+            ("arch", "lib/libclang.so", "lib/clang/20"),
+            ("suse", "lib64/libclang.so.13", "lib64/clang/19"),
+            ("alpine", "lib/llvm19/lib/libclang.so.19.1", "lib/llvm19/lib/clang/19"),
+            ("gentoo", "lib/llvm/19/lib64/libclang.so", "lib/clang/19"),
+        ] {
+            let root = Scratch::new(name).unwrap();
+            for file in [library, &format!("{headers}/include/stddef.h")] {
+                assert!(!has_libclang(root.path()), "{name}");
+                let file = root.path().join("usr").join(file);
+                fs::create_dir_all(file.parent().unwrap()).unwrap();
+                fs::write(file, "").unwrap();
+            }
+            assert!(has_libclang(root.path()), "{name}");
+        }
     }
 
     #[test]
-    fn the_printed_line_is_complete() {
-        let line = apt_line(&["g++", "make"]);
-        assert!(line.contains("apt-get install -y --no-install-recommends g++ make"), "{line}");
+    fn the_printed_line_names_the_missing_packages_of_the_distribution() {
+        let line = |present, manager: &str| {
+            installation(present, |it| it == manager, false).map(|it| it.unwrap().line)
+        };
+        assert_eq!(line([true, false], "dnf").unwrap(), "sudo dnf install clang-devel");
+        assert!(line([false, false], "apt-get").unwrap().ends_with(" g++ libclang-dev"));
+        assert!(line([true, false], "nix").unwrap_err().to_string().contains("LIBCLANG_PATH"));
     }
 }

@@ -41,11 +41,16 @@ impl Tally {
         let mut lines = Vec::new();
         let outcome = command::watch(command, stream, |line| lines.push(line.to_owned()));
         let found = Self::read(runner, lines.iter().map(|line| line.trim()));
-        let has_tests = found.passed + found.failed + found.skipped > 0;
+        let has_tests = found.total() > 0;
         self.add(found);
         outcome?;
         ensure!(has_tests, "`{}` reported no test", command::line(command));
         Ok(())
+    }
+
+    #[must_use]
+    pub fn total(&self) -> u64 {
+        self.passed + self.failed + self.skipped
     }
 
     pub fn add(&mut self, other: Self) {

@@ -40,6 +40,14 @@ effective settings when it starts, and `--check` checks them without starting it
 In the tables, `tls.ca` is the key `ca` in the section `[tls]`, and `replica[].chain` is the key
 `chain` in each entry of the list `replica`. A required key of an optional section is needed only
 if the file has that section.
+
+These variables have no key in a file. They are for test environments, and releases before 0.4 ignore them.
+
+| variable | default | meaning |
+| --- | --- | --- |
+| `TRIBUTARY_PORTS` | `16384-32767` | The range from which a local cluster takes its ports. Give separate ranges to clusters that run at once. |
+| `TRIBUTARY_GATEWAY_POLL_MS` | not set | The longest interval, from 50 to 10000, at which a gateway polls policies, clearing, names, backlogs and the health of its database. If it is not set, these polls run every 1 to 10 seconds. |
+| `TRIBUTARY_WEBHOOK_RETRY_MS` | `1000` | The backoff after a webhook's first failed attempt, from 50 to 10000. It doubles with each further failure, up to an hour. |
 ";
 
 type Row = [String; 3];

@@ -1,95 +1,98 @@
-//! The gates of `cargo xtask test`, in their order.
+//! The gates of `cargo xtask test` and `cargo xtask check`, and what each waits for.
 
 use anyhow::Result;
 
 use super::rust::{self, workspace, workspace_tests};
-use super::{Gate, Run};
+use super::{Gate, Run, Suite};
+use crate::scripts::built_program;
 use crate::tally::Runner;
-use crate::{
-    chaos, command, deny, history_tools, instructions, package, pages, readme, scripts, sdks,
-    setup, tidy,
-};
+use crate::{command, deny, helm, instructions, package, pages, readme, sdks, setup, tidy};
 
-const SETUP: Option<&str> = Some("setup");
-const PROGRAMS: Option<&str> = Some("programs");
+/// What `cargo xtask test` runs, with the gates that it needs.
+pub const TESTS: &str = "tests";
+/// What `--quick` runs. [`TESTS`] includes the same tests.
+pub const QUICK: &str = "quick-tests";
+/// The Rust tests of `cargo xtask check`. It also runs tests that are chosen by name.
+pub const OTHER_TESTS: &str = "other-tests";
+pub const TOOLS: &str = "tools";
+/// `cargo xtask check` runs all gates but these.
+pub const NOT_IN_CHECK: [&str; 3] = [QUICK, "build", TESTS];
 
-/// What `--quick` runs.
-pub const QUICK: Gate = gate("quick", None, |run| rust::quick(run.names, &mut run.tally));
+const SETUP: &str = "setup";
+const PROGRAMS: &str = "programs";
 
-/// The quick ones are first.
-pub const GATES: [Gate; 17] = [
-    gate("setup", None, |_| setup::install()),
-    gate("format", None, |_| command::run(&mut command::cargo(["fmt", "--all", "--check"]))),
-    gate("tidy", None, |_| tidy::run()),
-    beside(gate("tools", None, |_| install_tools())),
-    gate("quick-tests", SETUP, |run| rust::first(run.names, &mut run.tally)),
-    beside(gate("lints", SETUP, |_| {
-        let lints = ["--all-targets", "--keep-going", "--", "-D", "warnings"];
-        command::run(rust::check("clippy")?.args(lints))
-    })),
-    beside(gate("docs", SETUP, |_| {
-        command::run(rust::check("doc")?.arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
-    })),
-    beside(gate("licences", None, |_| deny::check_tree())),
-    beside(gate("advisories", None, |run| deny::check_advisories(&mut run.tally))),
-    after("tools", gate("programs", SETUP, |_| build_programs())),
-    gate("tests", PROGRAMS, |run| rust::rest(run.names, &mut run.tally)),
-    beside(gate("package", PROGRAMS, |_| package::check())),
-    gate("doc-tests", PROGRAMS, |run| {
-        run.tally.run(Runner::Cargo, workspace(&["test"]).args(["--doc", "--no-fail-fast"]))
-    }),
-    beside(gate("sdks", PROGRAMS, |run| sdks::gate(&mut run.tally))),
-    gate("pages", PROGRAMS, |run| pages::gate(&mut run.tally)),
-    after("sdks", gate("instructions", PROGRAMS, |_| instructions::run(&Default::default()))),
-    gate("readme", PROGRAMS, |_| readme::run()),
+/// Lints and documentation are niced, and use the time in which the gates with clusters wait. Those
+/// run in three lanes. The Rust tests come last, because some of them measure time.
+pub const GATES: &[Gate] = &[
+    gate(QUICK, |run| rust::quick(run.names, &mut run.tally)),
+    gate(SETUP, |_| setup::prepare_build()),
+    gate("build", |_| rust::build(Suite::Test).map(drop)).needs(SETUP),
+    gate(TESTS, |run| rust::run(Suite::Test, &[], &mut run.tally)).needs("build").after(&[QUICK]),
+    // Both this gate and the set-up may call apt, which cannot run twice at once.
+    gate(TOOLS, |run| run.tools.install()).after(&[SETUP]),
+    gate("format", |_| command::run(&mut command::cargo(["fmt", "--all", "--check"])))
+        .after(&[TOOLS]),
+    gate("tidy", |_| tidy::run()).after(&[TOOLS]),
+    gate("licences", |_| deny::check_tree()).after(&[TOOLS]),
+    gate("advisories", |run| deny::check_advisories(&mut run.tally)).after(&[TOOLS]),
+    gate("lints", |_| lint()).needs(SETUP).after(&[TOOLS]),
+    gate("docs", |_| document()).needs(SETUP).after(&["lints"]),
+    gate(PROGRAMS, |_| build_programs()).needs(SETUP).after(&[TESTS]),
+    gate("pages", |run| pages::check(&built_program()?, None, &mut run.tally))
+        .needs(PROGRAMS)
+        .after(&[TOOLS]),
+    gate("package", |run| package::check(&mut run.tally)).needs(PROGRAMS).after(&[TOOLS, "pages"]),
+    gate("helm", |run| helm::check(&built_program()?, &mut run.tally))
+        .needs(PROGRAMS)
+        .after(&[TOOLS]),
+    gate("sdks", |run| sdks::check(&built_program()?, false, &mut run.tally))
+        .needs(PROGRAMS)
+        .after(&[TOOLS, "helm"]),
+    gate("other-build", |_| rust::build(Suite::Check).map(drop)).needs(PROGRAMS),
+    gate("doc-tests", test_examples).needs(PROGRAMS).after(&["other-build"]),
+    gate("readme", |_| readme::run()).needs(PROGRAMS).after(&["doc-tests"]),
+    gate("instructions", |_| instructions::check(&Default::default()))
+        .needs(PROGRAMS)
+        .after(&[TOOLS, "readme"]),
+    gate(OTHER_TESTS, |run| rust::run(Suite::Check, run.names, &mut run.tally))
+        .needs("other-build")
+        .after(&[TOOLS, QUICK, "pages", "package", "helm", "sdks", "readme", "instructions"]),
 ];
 
-pub(super) const fn gate(
-    name: &'static str,
-    needs: Option<&'static str>,
-    run: fn(&mut Run) -> Result<()>,
-) -> Gate {
-    Gate { name, needs, is_beside: false, waits_for: None, run }
+pub(super) const fn gate(name: &'static str, run: fn(&mut Run) -> Result<()>) -> Gate {
+    Gate { name, needs: None, after: &[], run }
 }
 
-pub(super) const fn beside(gate: Gate) -> Gate {
-    Gate { is_beside: true, ..gate }
-}
+impl Gate {
+    pub(super) const fn needs(self, earlier: &'static str) -> Self {
+        Self { needs: Some(earlier), ..self }
+    }
 
-pub(super) const fn after(earlier: &'static str, gate: Gate) -> Gate {
-    Gate { waits_for: Some(earlier), ..gate }
+    pub(super) const fn after(self, after: &'static [&'static str]) -> Self {
+        Self { after, ..self }
+    }
 }
 
 /// The documentation of a module may link to private items, because people also read it in the
 /// source.
 const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
 
+fn lint() -> Result<()> {
+    let lints = ["--all-targets", "--keep-going", "--", "-D", "warnings"];
+    command::run(rust::check("clippy")?.args(lints))
+}
+
+fn document() -> Result<()> {
+    command::run(rust::check("doc")?.arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
+}
+
+fn test_examples(run: &mut Run) -> Result<()> {
+    let mut cargo = workspace(&["test", "--doc", "--no-fail-fast"]);
+    cargo.env("RUSTDOC", command::root().join("xtask/rustdoc-for-tests"));
+    run.tally.run(Runner::Cargo, &mut cargo)
+}
+
 fn build_programs() -> Result<()> {
     let examples = ["--example=released-*", "--example=execution"];
     command::run(workspace_tests(&["build"]).arg("--bins").args(examples))
-}
-
-/// Installs the programs that tests call. A test that lacks one says so itself.
-fn install_tools() -> Result<()> {
-    setup::install_program("openssl", "openssl")?;
-    chaos::install_tools()?;
-    if setup::can_install() {
-        scripts::install_programs(&[&sdks::PROGRAMS[..], &pages::PROGRAMS].concat())?;
-        scripts::install_tools()?;
-    }
-    let tools = [
-        ("xmllint", "libxml2-utils"),
-        ("promtool", "prometheus"),
-        ("softhsm2-util", "softhsm2"),
-        ("initdb", "postgresql"),
-    ];
-    match command::all([setup::install_tools(&tools), history_tools::install()]) {
-        Err(error) if !setup::can_install() => {
-            println!(
-                "some tests of statements, alert rules, key devices, PostgreSQL, DuckDB and buckets are skipped: {error:#}"
-            );
-            Ok(())
-        }
-        installed => installed,
-    }
 }

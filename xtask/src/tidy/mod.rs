@@ -21,6 +21,7 @@ mod manifests;
 mod purity;
 mod sizes;
 mod statics;
+mod untested;
 
 /// A violation of a rule.
 #[derive(Debug, PartialEq)]
@@ -50,6 +51,7 @@ const RULES: &[fn(&Repository) -> Vec<Finding>] = &[
     fence::check,
     circles::check,
     manifests::check,
+    untested::check,
     heads::check,
     sizes::check,
     functions::check,
@@ -73,7 +75,7 @@ pub fn run() -> Result<()> {
     if failures > 0 {
         bail!("tidy found {failures} errors");
     }
-    Ok(())
+    crate::reference::check(&repository)
 }
 
 fn unparsed(repository: &Repository) -> Vec<Finding> {
