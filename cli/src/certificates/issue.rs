@@ -156,7 +156,7 @@ fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static s
         format!("institution = {institution}\nrouters = {routers:?}\n")
     } else {
         let mut ports = FreePorts::default();
-        let (listen, http) = (ports.next_beside(&topology)?, ports.next_beside(&topology)?);
+        let (listen, http) = (ports.next()?, ports.next()?);
         let process = auditor_process(&identity.name, listen, http);
         files.push(("observer.toml", format!("data_dir = \"data\"\n{process}")));
         files.push(("router.toml", process));
