@@ -17,6 +17,7 @@ pub const NEEDS: &[Need] = &[
     package("unzip", "unzip").wanted_by(DOWNLOADS),
     package("zstd", "zstd").wanted_by(DOWNLOADS),
     package("bzip2", "bzip2").wanted_by(&["helm"]),
+    package("xz", "xz-utils").wanted_by(&[TESTS]),
     package("openssl", "openssl").required_by(&["helm"]).wanted_by(&[TESTS]),
     package("tc", "iproute2").wanted_by(&[TESTS, "chaos"]),
     package("faketime", "faketime").wanted_by(&[TESTS, "chaos"]),
