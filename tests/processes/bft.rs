@@ -57,7 +57,7 @@ fn a_shop_is_paid_once_through_a_kill_a_drain_a_lost_disk_growth_and_a_restore()
 
     // The proposer stays dead until the payment is made.
     cluster.signal("supervisor", Signal::SIGSTOP);
-    cluster.signal(&cluster.elected(1), Signal::SIGKILL);
+    cluster.kill_leader(1);
     pay(2);
     cluster.signal("supervisor", Signal::SIGCONT);
     assert_eq!(cluster.of_chains("tolerated_liars"), [1; 2]);

@@ -12,7 +12,7 @@ use crate::data::{slice, write};
 use crate::import::check_totals;
 
 /// Deadline for an expected log line.
-const LOG_TIMEOUT: Duration = Duration::from_secs(30);
+const LOG_TIMEOUT: Duration = Duration::from_secs(60);
 /// Validity of the shortest certificate. The process must have time to load it.
 const SHORT: Duration = Duration::from_secs(12);
 

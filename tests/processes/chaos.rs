@@ -23,10 +23,8 @@ const NETWORK_FAULTS: [&str; 4] = ["partition", "split", "loss", "slow network"]
 fn twenty_seconds_of_chaos_violate_no_rule_with_an_upgrade() {
     let (shown, left_out) = run(&["--upgrade"]);
     assert!(value(&shown, "upgrade").is_some(), "{shown}");
-    if has_networks() {
+    if needs::has("root, `unshare` and `tc` to drop packets", has_networks()) {
         assert_eq!(network_fault_count(&left_out), 0, "{shown}");
-    } else {
-        needs::skip("lost packets need root, `unshare` and `tc`");
     }
 }
 

@@ -7,7 +7,6 @@ mod leaving;
 mod policies;
 mod signers;
 
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -83,11 +82,8 @@ fn run_examples(cluster: &Cluster, page: &str, headings: &[&str], options: &str)
         shown(&program()),
         commands.join("\n")
     );
-    let mut shell = Command::new("bash");
-    shell
-        .args(["-c", &script])
-        .current_dir(cluster.path().parent().expect("a parent"))
-        .stdin(Stdio::null());
+    let mut shell = cluster.shell();
+    shell.args(["-c", &script]);
     let printed = text(&shell.output().expect("bash runs").stdout);
     assert!(is_excerpt(&outputs.join("\n"), &printed), "{printed}");
 }

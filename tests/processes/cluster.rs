@@ -1,11 +1,13 @@
 //! A cluster under test, driven through the command line and the SDK.
 
+mod program;
+mod wait;
+
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::Once;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -16,40 +18,17 @@ use tributary_service::Topology;
 use tributary_testing::needs;
 use tributary_testnet::{Postgres, S3Server};
 
+pub use self::program::program;
+pub use self::wait::{POLL, eventually, wait_until};
+use crate::slots;
+
 /// Options of a cluster that starts quickly.
 pub const SMALL: &[&str] = &["--chains", "2", "--replicas", "1", "--relays", "1"];
 /// How long a cluster may take until it serves.
 const READY_WAIT: Duration = Duration::from_secs(60);
-/// How often a condition is looked at.
-pub const POLL: Duration = Duration::from_millis(50);
-
-/// The `tributary` program, built from the sources as they are now.
-pub fn program() -> PathBuf {
-    static BUILT: Once = Once::new();
-    BUILT.call_once(build_programs);
-    let own = std::env::current_exe().expect("the test binary has a path");
-    own.ancestors().nth(3).expect("target directory").join("release/tributary")
-}
-
-/// Cargo does not know that these tests need the programs of other packages. `cargo xtask test` has
-/// built them, and says so.
-fn build_programs() {
-    if std::env::var_os("TRIBUTARY_PROGRAMS_BUILT").is_none() {
-        let mut cargo = Command::new(env!("CARGO"));
-        let built = cargo.args(["xtask", "test", "--only", "programs"]).output();
-        let built = built.expect("cargo runs");
-        assert!(built.status.success(), "{}{}", text(&built.stderr), text(&built.stdout));
-    }
-}
-
-/// Waits until `condition` holds.
-pub fn wait_until(what: &str, limit: Duration, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + limit;
-    while !condition() {
-        assert!(Instant::now() < deadline, "{what}: not within {limit:?}");
-        std::thread::park_timeout(POLL);
-    }
-}
+/// Shorter timers. The tests of the tutorial, the demo and deployment keep the defaults.
+const TIMERS: [(&str, &str); 2] =
+    [("TRIBUTARY_GATEWAY_POLL_MS", "500"), ("TRIBUTARY_WEBHOOK_RETRY_MS", "200")];
 
 /// Whether all threads of a process are stopped.
 fn stands_still(pid: i32) -> bool {
@@ -65,25 +44,22 @@ pub struct Cluster {
     path: PathBuf,
     /// For the programs that are started from now on.
     pub environment: Vec<(&'static str, String)>,
+    ports: String,
     _scratch: tempfile::TempDir,
 }
 
 impl Cluster {
     /// Creates and starts a cluster; on return it is ready.
     pub fn up(options: &[&str]) -> Self {
-        let scratch = scratch();
-        let cluster = Self {
-            path: scratch.path().join("cluster"),
-            environment: Vec::new(),
-            _scratch: scratch,
-        };
+        let cluster = Self::in_directory(scratch());
         cluster.start(options);
         cluster
     }
 
     /// The cluster that lies in `scratch`, which is not started yet.
     pub fn in_directory(scratch: tempfile::TempDir) -> Self {
-        Self { path: scratch.path().join("cluster"), environment: Vec::new(), _scratch: scratch }
+        let (path, ports) = (scratch.path().join("cluster"), slots::port_range());
+        Self { path, ports, environment: Vec::new(), _scratch: scratch }
     }
 
     /// The clocks of the programs that are started from now on run on from this time, in seconds
@@ -93,8 +69,8 @@ impl Cluster {
     pub fn set_clock(&mut self, seconds: u64) -> bool {
         let architectures = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
         let mut libraries = architectures.map(|it| it.path().join("faketime/libfaketime.so.1"));
-        let Some(library) = libraries.find(|path| path.is_file()) else {
-            needs::skip("there is no libfaketime");
+        let library = libraries.find(|path| path.is_file());
+        let (true, Some(library)) = (needs::has("libfaketime", library.is_some()), library) else {
             return false;
         };
         let offset = i128::from(seconds) - i128::from(wall_clock().get() / 1_000);
@@ -142,8 +118,21 @@ impl Cluster {
 
     /// A command on this cluster, not yet started.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(program());
-        command.env("TRIBUTARY_CLUSTER", &self.path).args(arguments).stdin(Stdio::null());
+        let mut command = self.with_environment(&program());
+        command.env("TRIBUTARY_CLUSTER", &self.path).args(arguments);
+        command
+    }
+
+    /// A `bash` beside the cluster's directory, for the commands of a page.
+    pub fn shell(&self) -> Command {
+        let mut shell = self.with_environment("bash".as_ref());
+        shell.current_dir(self.path.parent().expect("a parent"));
+        shell
+    }
+
+    fn with_environment(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        command.env("TRIBUTARY_PORTS", &self.ports).envs(TIMERS).stdin(Stdio::null());
         // Clearing huge pages is a third of the work of a start. Chaos and the demo run with them.
         command.env("GLIBC_TUNABLES", "");
         command.envs(self.environment.iter().cloned());
@@ -187,11 +176,10 @@ impl Cluster {
     /// one of `too_slow`, which tell that its time was over before it came to the step under test.
     #[track_caller]
     pub fn says_in_time(&self, line: &str, too_slow: &[&str], code: i32, parts: &[&str]) {
-        let (mut said, mut found) = (String::new(), None);
-        wait_until(line, READY_WAIT, || {
+        let (said, found) = eventually(line, READY_WAIT, || {
             let output = self.run_raw(&line.split(' ').collect::<Vec<_>>());
-            (said, found) = (text(&output.stdout) + &text(&output.stderr), output.status.code());
-            !too_slow.iter().any(|it| said.contains(it))
+            let said = text(&output.stdout) + &text(&output.stderr);
+            too_slow.iter().all(|it| !said.contains(it)).then_some((said, output.status.code()))
         });
         assert_eq!(found, Some(code), "{line}:\n{said}");
         assert!(!said.contains('\x1b'), "{line} writes colour codes:\n{said}");
@@ -244,12 +232,10 @@ impl Cluster {
     /// Sends a signal to a process of the cluster; one that is being restarted gets it when it
     /// runs. A process goes on for a moment after SIGSTOP, so that waits until it stands still.
     pub fn signal(&self, name: &str, signal: Signal) {
-        let mut signalled = None;
-        wait_until(&format!("{name} is signalled"), READY_WAIT, || {
-            signalled = self.pid(name).filter(|pid| kill(Pid::from_raw(*pid), signal).is_ok());
-            signalled.is_some()
+        let pid = eventually(&format!("{name} is signalled"), READY_WAIT, || {
+            self.pid(name).filter(|pid| kill(Pid::from_raw(*pid), signal).is_ok())
         });
-        if let (Signal::SIGSTOP, Some(pid)) = (signal, signalled) {
+        if signal == Signal::SIGSTOP {
             wait_until(&format!("{name} stands still"), READY_WAIT, || stands_still(pid));
         }
     }
@@ -286,12 +272,13 @@ impl Cluster {
 
     /// The process that leads a chain or proposes for it, once there is one.
     pub fn elected(&self, chain: u64) -> String {
-        let mut found = None;
-        wait_until("the chain has a leader", READY_WAIT, || {
-            found = self.leader(chain);
-            found.is_some()
-        });
-        found.expect("a leader")
+        eventually("the chain has a leader", READY_WAIT, || self.leader(chain))
+    }
+
+    /// Kills the process that leads a chain at this moment. An election can come at any time, so a
+    /// test must not keep a leader's name for a later step.
+    pub fn kill_leader(&self, chain: u64) {
+        self.signal(&self.elected(chain), Signal::SIGKILL);
     }
 
     fn failure(&self, output: &Output) -> String {
@@ -327,11 +314,9 @@ impl Drop for Cluster {
 
 /// Where PostgreSQL is not installed, the test counts as skipped.
 pub fn postgres() -> Option<Postgres> {
+    slots::acquire();
     let postgres = Postgres::for_test();
-    if postgres.is_none() {
-        needs::skip("PostgreSQL is not installed");
-    }
-    postgres
+    needs::has("PostgreSQL", postgres.is_some()).then_some(postgres)?
 }
 
 /// Bytes as text.
@@ -341,6 +326,7 @@ pub fn text(bytes: &[u8]) -> String {
 
 /// A directory for files of a test, outside the cluster's.
 pub fn scratch() -> tempfile::TempDir {
+    slots::acquire();
     tempfile::tempdir().expect("temporary directory")
 }
 
@@ -363,6 +349,7 @@ pub fn metrics(http: SocketAddr) -> String {
 /// A private object store. Without SeaweedFS the test counts as skipped.
 #[track_caller]
 pub fn s3_server() -> Option<S3Server> {
+    slots::acquire();
     needs::has_program(S3Server::PROGRAM)
         .then(|| S3Server::create(&std::env::temp_dir()).expect("SeaweedFS starts"))
 }

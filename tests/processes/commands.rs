@@ -98,9 +98,10 @@ fn mistakes_get_the_next_step() {
 
     let mut ahead = Command::new("faketime");
     ahead.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").args(["-f", "+190"]).arg(program());
-    match ahead.args(["books", "--cluster", cluster.dir()]).output().map(|it| text(&it.stderr)) {
-        Ok(said) => assert!(said.contains("clock is 3m ") && said.contains("ahead of"), "{said}"),
-        Err(error) => tributary_testing::needs::skip(format!("there is no faketime: {error}")),
+    if tributary_testing::needs::has_program("faketime") {
+        let said =
+            text(&ahead.args(["books", "--cluster", cluster.dir()]).output().unwrap().stderr);
+        assert!(said.contains("clock is 3m ") && said.contains("ahead of"), "{said}");
     }
     let load =
         ["loadtest", "--duration", "1", "--rate", "100", "--accounts", "30", "--merchants", "3"];

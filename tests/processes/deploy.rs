@@ -160,7 +160,7 @@ fn upgrade(machines: &mut [Machine<'_>; 3]) {
     }
     let [alpha, bravo, _] = machines;
     for leader in ["1 commits bravo-shard", "2 commits charlie-shard", "3 commits alpha-shard"] {
-        alpha.says("tributary status", 0, leader);
+        alpha.wait_for_status(leader);
     }
     alpha.says("tributary node drain bravo", 1, "bravo-shard is not on this machine");
     alpha.says("tributary node drain delta", 2, "there is no node or machine \"delta\"");
@@ -172,7 +172,7 @@ fn upgrade(machines: &mut [Machine<'_>; 3]) {
     let needed = "chain 1 would stop without bravo-shard: alpha-shard is drained";
     bravo.says("tributary node drain bravo --timeout 1ms", 1, needed);
     bravo.says("tributary node drain bravo --force", 0, "warning: do not stop bravo");
-    alpha.says("tributary status", 0, "charlie-shard shard-node ready 1,2,3");
+    alpha.wait_for_status("charlie-shard shard-node ready 1,2,3");
     alpha.says("tributary node resume alpha", 0, "alpha-shard false 3");
     bravo.says("tributary node resume bravo", 0, "bravo-shard false 1 bravo-hf false 4");
 }

@@ -4,7 +4,6 @@ mod softhsm;
 
 use std::fs;
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -62,9 +61,7 @@ fn the_example_of_the_page_moves_all_three_kinds_of_keys() {
         examples(blocks.iter().map(String::as_str)).into_iter().unzip();
     let (program, commands) = (program(), commands.join("\n"));
     let script = format!("exec 2>&1\ntributary() {{ '{}' \"$@\"; }}\n{commands}", shown(&program));
-    let mut shell = Command::new("bash");
-    shell.args(["-ec", &script]).current_dir(cluster.path().parent().unwrap()).stdin(Stdio::null());
-    let output = shell.output().unwrap();
+    let output = cluster.shell().args(["-ec", &script]).output().unwrap();
     let printed = text(&output.stdout);
     assert!(output.status.success() && is_excerpt(&outputs.join("\n"), &printed), "{printed}");
     for (name, object) in [("alpha-router", "batches"), ("alpha-shard-1", "chain-1")] {

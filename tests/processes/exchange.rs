@@ -15,7 +15,7 @@ use tributary_client::wall_clock;
 use tributary_reports::times::iso;
 
 use crate::background::Background;
-use crate::cluster::{Cluster, scratch, shown, text, wait_until};
+use crate::cluster::{Cluster, eventually, scratch, shown, text};
 use crate::tutorial::follow_page;
 
 const WAIT: Duration = Duration::from_secs(120);
@@ -64,12 +64,10 @@ impl<'a> Bank<'a> {
 
     /// Repeats a command until it succeeds, as a user does during an outage. Returns its JSON.
     fn insist(&self, line: &str) -> Value {
-        let mut printed = Vec::new();
-        wait_until(line, WAIT, || {
+        let printed = eventually(line, WAIT, || {
             let output = self.output(&format!("{line} --output json"));
             eprint!("{}", text(&output.stderr));
-            printed = output.stdout;
-            output.status.success()
+            output.status.success().then_some(output.stdout)
         });
         serde_json::from_slice(&printed).expect("stdout is JSON")
     }

@@ -152,8 +152,8 @@ fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
 
 #[test]
 fn a_new_chain_whose_clock_is_ahead_gets_no_slots() {
-    if !fs::exists(FAKETIME).unwrap() {
-        return tributary_testing::needs::skip(format!("there is no {FAKETIME}"));
+    if !tributary_testing::needs::has(FAKETIME, fs::exists(FAKETIME).unwrap()) {
+        return;
     }
     let cluster = Cluster::up(SMALL);
     cluster.open_market();

@@ -2,7 +2,8 @@
 
 mod windows;
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::fmt::Debug;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::sys::signal::Signal;
 
@@ -19,23 +20,21 @@ fn jitter() -> Duration {
     Duration::from_millis(u64::from(nanos % 400))
 }
 
-/// Kills each group of `victims` in turn during an import, then checks the totals.
-fn import_while_killing(victims: &dyn Fn(&Cluster) -> Vec<Vec<String>>) {
+fn kill_all(cluster: &Cluster, names: &str) {
+    names.split(' ').for_each(|name| cluster.signal(name, Signal::SIGKILL));
+}
+
+/// Kills each of `victims` in turn during an import, then checks the totals.
+fn import_while_killing<T: Copy + Debug>(victims: &[T], kill: fn(&Cluster, T)) {
     let files = scratch();
     let data = payments(files.path());
     let cluster = Cluster::up(&[]);
-    let groups = victims(&cluster);
     let mut import = cluster.spawn(&["--output", "json", "import", shown(&data.path)]);
-    for group in &groups {
+    for &victim in victims {
         let wait = KILL_INTERVAL + jitter();
-        let until = Instant::now() + wait;
-        while Instant::now() < until {
-            std::thread::park_timeout(until - Instant::now());
-        }
-        for name in group {
-            println!("SIGKILL {name} after {wait:?}");
-            cluster.signal(name, Signal::SIGKILL);
-        }
+        std::thread::sleep(wait);
+        println!("SIGKILL {victim:?} after {wait:?}");
+        kill(&cluster, victim);
         let unfinished = import.try_wait().expect("import is a child").is_none();
         println!("import still under way: {unfinished}");
     }
@@ -49,25 +48,18 @@ fn import_while_killing(victims: &dyn Fn(&Cluster) -> Vec<Vec<String>>) {
 
 #[test]
 fn killing_the_leader_of_each_chain_loses_and_doubles_nothing() {
-    import_while_killing(&|cluster| {
-        (1..=4).filter_map(|chain| cluster.leader(chain)).map(|leader| vec![leader]).collect()
-    });
+    import_while_killing(&[1, 2, 3, 4], Cluster::kill_leader);
 }
 
 #[test]
 fn killing_relays_and_the_router_loses_and_doubles_nothing() {
-    import_while_killing(&|cluster| {
-        let relays = cluster.processes("relay");
-        let mut groups: Vec<_> = relays.iter().map(|relay| vec![relay.clone()]).collect();
-        groups.push(relays);
-        groups.push(cluster.processes("router"));
-        groups
-    });
+    let groups = ["relay-1", "relay-2", "relay-1 relay-2", "router-1"];
+    import_while_killing(&groups, kill_all);
 }
 
 #[test]
 fn killing_a_whole_node_loses_and_doubles_nothing() {
-    import_while_killing(&|_| vec![vec!["shard-1".to_owned(), "hf-1".to_owned()]]);
+    import_while_killing(&["shard-1 hf-1"], kill_all);
 }
 
 #[test]

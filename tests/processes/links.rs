@@ -5,12 +5,13 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tributary_testnet::Site;
 
-use crate::cluster::{metrics, program, scratch, text, wait_until};
+use crate::cluster::{eventually, metrics, program, scratch, text, wait_until};
 
 const ALPHA: usize = 0;
 const BRAVO: usize = 1;
 const CHARLIE: usize = 2;
-const WAIT: Duration = Duration::from_secs(60);
+/// After an election, the preferred validator waits for a minute before it asks to lead again.
+const WAIT: Duration = Duration::from_secs(180);
 
 #[track_caller]
 fn run(site: &Site, machine: usize, line: &str) -> String {
@@ -89,10 +90,9 @@ fn payments_reads_and_settlement_go_around_a_cut_with_the_same_rights() {
     assert!(denial.contains("denied: institution 1 may not read"), "{denial}");
     assert!(run(&site, ALPHA, "account ann").contains("6.00"));
 
-    let mut confirmed = String::new();
-    wait_until("a node has the revocation", WAIT, || {
-        confirmed = said(&site, ALPHA, "certificates revoke bravo/router.pem --timeout 2s");
-        !confirmed.contains("no node has confirmed")
+    let confirmed = eventually("a node has the revocation", WAIT, || {
+        Some(said(&site, ALPHA, "certificates revoke bravo/router.pem --timeout 2s"))
+            .filter(|it| !it.contains("no node has confirmed"))
     });
     assert!(confirmed.contains("CONFIRMED"), "{confirmed}");
     let router = site.http(BRAVO, "router").expect("an address");

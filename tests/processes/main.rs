@@ -13,6 +13,7 @@ mod growth;
 mod held;
 mod holder;
 mod kept;
+mod slots;
 
 mod backup;
 mod bad_input;

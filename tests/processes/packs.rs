@@ -18,7 +18,7 @@ use tributary_testnet::S3Server;
 use tributary_types::{BlockHeight, ChainId};
 
 use crate::backup::Vault;
-use crate::cluster::{Cluster, metrics, s3_server, scratch, shown, text, wait_until};
+use crate::cluster::{Cluster, eventually, metrics, s3_server, scratch, shown, text, wait_until};
 use crate::data::sample_rows;
 
 const WAIT: Duration = Duration::from_secs(120);
@@ -96,16 +96,13 @@ fn height(node: &NodeEntry, stage: &str) -> u64 {
 
 /// Repeats a command until it succeeds: on a busy machine an id can miss so short a window.
 fn insist(cluster: &Cluster, line: &str) -> String {
-    let mut said = String::new();
-    wait_until(line, WAIT, || {
+    eventually(line, WAIT, || {
         let output = cluster.run_raw(&line.split(' ').collect::<Vec<_>>());
         if !output.status.success() {
             eprint!("{}", text(&output.stderr));
         }
-        said = text(&output.stdout);
-        output.status.success()
-    });
-    said
+        output.status.success().then(|| text(&output.stdout))
+    })
 }
 
 /// Block time, packs and checkpoints advance only with blocks.

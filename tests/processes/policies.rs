@@ -1,7 +1,6 @@
 //! The examples of docs/POLICIES.md and docs/ORDERS.md, racing payments, and accounts that move under limits and
 //! orders.
 
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
@@ -22,6 +21,7 @@ const MIDNIGHT_MARGIN: Duration = Duration::from_secs(180);
 
 /// Daily totals begin again at midnight.
 pub fn wait_if_midnight_is_near() {
+    crate::slots::acquire();
     wait_until("midnight is past", MIDNIGHT_MARGIN * 2, || {
         Duration::from_millis(DAY_MS - wall_clock().get() % DAY_MS) > MIDNIGHT_MARGIN
     });
@@ -44,8 +44,8 @@ fn follow(cluster: &Cluster, page: &str) {
             shown(&program())
         );
         let fails = ["error:", "Not "].iter().any(|it| on_page.starts_with(it));
-        let mut shell = Command::new("bash");
-        shell.args(["-c", &script]).current_dir(folder).stdin(Stdio::null());
+        let mut shell = cluster.shell();
+        shell.args(["-c", &script]);
         wait_until(&command, LIMIT, || {
             let output = shell.output().expect("bash runs");
             let printed = text(&output.stdout);

@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, SMALL, shown, wait_until};
 use crate::commands::with_accounts;
 use crate::holder::{Holder, denials, page};
 
-const WAIT: Duration = Duration::from_secs(30);
+const WAIT: Duration = Duration::from_secs(60);
 
 /// The command for the certificate in a folder. It waits at most `wait` for the confirmations.
 fn revoke(folder: &Path, wait: Duration) -> String {

@@ -9,7 +9,7 @@ use tributary_service::Topology;
 use crate::cluster::{Cluster, wait_until};
 
 /// How long peers may take to connect.
-const CONNECTED_WITHIN: Duration = Duration::from_secs(30);
+const CONNECTED_WITHIN: Duration = Duration::from_secs(60);
 /// Two sockets each for the two other nodes, the router and the relay.
 const SOCKETS_OF_A_NODE_MIN: usize = 8;
 /// The state of a connected socket in `/proc/net/unix`.

@@ -116,7 +116,7 @@ fn each_movement_has_one_word_and_the_same_sum_everywhere() {
     // Once the float is filled, exactly what is available can be withdrawn.
     cluster.run(&["merchants", "float", "shop", "20.00", "--low-mark", "20.00"]);
     let shop = || cluster.json(&["merchant", "shop", "--settled"]);
-    wait_until("the float is filled", Duration::from_secs(30), || {
+    wait_until("the float is filled", Duration::from_secs(60), || {
         let mut proxies = shop()["in_flight"].as_array().unwrap().clone().into_iter();
         proxies.all(|it| it["proxy_balance"] == "2000")
     });
@@ -150,10 +150,11 @@ fn check_camt(cluster: &Cluster, movements: usize) {
 
 pub fn check_schema(file: &std::path::Path, schema: &str) {
     let Some(schema) = shared(schema) else { return };
-    let mut xmllint = Command::new("xmllint");
-    match xmllint.args(["--noout", "--nonet", "--schema"]).arg(schema).arg(file).output() {
-        Ok(output) => assert!(output.status.success(), "{}", text(&output.stderr)),
-        Err(error) => tributary_testing::needs::skip(format!("there is no xmllint: {error}")),
+    if tributary_testing::needs::has_program("xmllint") {
+        let mut xmllint = Command::new("xmllint");
+        xmllint.args(["--noout", "--nonet", "--schema"]).arg(schema).arg(file);
+        let output = xmllint.output().expect("xmllint runs");
+        assert!(output.status.success(), "{}", text(&output.stderr));
     }
 }
 

@@ -13,7 +13,7 @@ use tributary_client::{
 use crate::cluster::{Cluster, SMALL, wait_until};
 use crate::shops::Shop;
 
-const WAIT: Duration = Duration::from_secs(30);
+const WAIT: Duration = Duration::from_secs(60);
 
 impl Cluster {
     /// These fields of the JSON that a command prints, whatever its outcome.

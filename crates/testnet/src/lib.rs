@@ -16,13 +16,15 @@ mod link;
 mod network;
 mod ports;
 mod postgres;
+mod reservation;
 mod s3;
 mod site;
 mod socket;
 
 pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
-pub use ports::reserve_address;
+pub use ports::{reserve_address, reserve_cluster_ports, reserve_machine_ports};
 pub use postgres::Postgres;
+pub use reservation::Reservation;
 pub use s3::S3Server;
 pub use site::{Engine, ROLES, Site};

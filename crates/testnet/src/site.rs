@@ -6,26 +6,20 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-use std::ops::Range;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use toml::{Table, Value};
 
+use crate::ports::{HTTP_OFFSETS, reserve_machine_ports};
 use crate::{Conditions, Network};
 
 /// The machines' names, by their numbers.
 const MACHINES: [&str; 4] = ["alpha", "bravo", "charlie", "delta"];
 pub const ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
 
-/// Other tests and local clusters take higher ports.
-const FIRST_PORTS: Range<u16> = 2_000..8_700;
-/// From the first port of a machine, in the order of [`ROLES`].
-const QUIC_OFFSETS: [u16; 3] = [0, 1, 100];
-const HTTP_OFFSETS: [u16; 4] = [1_000, 1_001, 1_100, 1_200];
-const PORT_TRIES_MAX: usize = 100;
 const READY_WAIT_SECONDS: u64 = 120;
 const SEED: u64 = 1;
 
@@ -62,7 +56,7 @@ pub struct Site {
     program: PathBuf,
     folder: PathBuf,
     machines: &'static [&'static str],
-    first_ports: [u16; 4],
+    first_ports: Vec<u16>,
     running: BTreeMap<(usize, &'static str), Child>,
 }
 
@@ -88,12 +82,12 @@ impl Site {
             machines,
             program: program.to_owned(),
             folder: folder.to_owned(),
-            first_ports: free_ports()?,
+            first_ports: machines.iter().map(|_| reserve_machine_ports()).collect::<Result<_>>()?,
             running: BTreeMap::new(),
         };
         site.network.set(conditions);
         fs::create_dir_all(folder.join("logs")).with_context(|| folder.display().to_string())?;
-        for (machine, (name, port)) in machines.iter().zip(site.first_ports).enumerate() {
+        for (machine, (name, port)) in machines.iter().zip(&site.first_ports).enumerate() {
             let options = format!("--address 127.0.0.1 --port {port} --chains {user_chains}");
             site.run(machine, &format!("deploy init {name} {options}"))?;
         }
@@ -213,16 +207,4 @@ impl Drop for Site {
             }
         }
     }
-}
-
-/// The first port of each machine.
-fn free_ports() -> Result<[u16; 4]> {
-    let is_free = |first: &u16| {
-        let address = |offset: &u16| (Ipv4Addr::LOCALHOST, first + offset);
-        QUIC_OFFSETS.iter().all(|it| UdpSocket::bind(address(it)).is_ok())
-            && HTTP_OFFSETS.iter().all(|it| TcpListener::bind(address(it)).is_ok())
-    };
-    let firsts = std::iter::repeat_with(|| rand::random_range(FIRST_PORTS)).take(PORT_TRIES_MAX);
-    let mut choices = firsts.map(|first| [first, first + 2, first + 4, first + 6]);
-    choices.find(|ports| ports.iter().all(is_free)).context("there are no free ports on loopback")
 }

@@ -139,7 +139,7 @@ fn a_bucket_follows_through_kills_and_restores_from_its_checkpoints() {
     (0..2).for_each(|_| follower.catch_up());
     drop((follower, rival));
     follower = start();
-    cluster.signal(&cluster.elected(1), Signal::SIGKILL);
+    cluster.kill_leader(1);
     follower.catch_up();
     server.kill();
     wait_until("the outage is logged", WAIT, || follower.log().contains("behind: s3://tributary"));

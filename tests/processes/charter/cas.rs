@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::process::Command;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -149,6 +150,9 @@ fn wait_until_closed(link: &PeerLink, reason: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_cas_each_try_the_roles_of_the_others() {
+    if !tributary_testing::needs::has_program("openssl") {
+        return;
+    }
     let cluster = Cluster::up(&[&SMALL[..], &["--no-shortcuts"]].concat());
     let members = Member::all(&cluster);
     adopt(&members, "--require recovery=2:1s");

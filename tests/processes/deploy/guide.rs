@@ -29,13 +29,8 @@ fn lines(page: &str, heading: &str) -> Vec<String> {
 
 pub fn switch_or_skip(site: &Path) -> Option<Namespace> {
     let switch = Namespace::switch(site);
-    if switch.is_none() {
-        tributary_testing::needs::skip(
-            "this needs root, `unshare`, `ip`, `useradd`, `setpriv`, `curl`, `dpkg`, and \
-             the kernel's veth and bridge",
-        );
-    }
-    switch
+    let tools = "root, `unshare`, `ip`, `useradd`, `setpriv`, `curl`, `dpkg`, veth and bridges";
+    tributary_testing::needs::has(tools, switch.is_some()).then_some(switch)?
 }
 
 #[test]

@@ -2,28 +2,27 @@
 //! that only records the units; the test starts them. All share one working directory, which stands
 //! for the files that operators send to each other.
 
-use std::cell::Cell;
 use std::fs;
-use std::net::{TcpListener, UdpSocket};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use tributary_testnet::reserve_machine_ports;
 
-use crate::cluster::{program, scratch, shown, text};
+use crate::cluster::{program, scratch, shown, text, wait_until};
 
-/// From the first port of a machine.
-const PORT_OFFSETS: [u16; 7] = [0, 1, 100, 1_000, 1_001, 1_100, 1_200];
+/// After an election, the preferred validator waits for a minute before it asks to lead again.
+const STATUS_WAIT: Duration = Duration::from_secs(180);
 pub const FAKETIME: &str = "/usr/bin/faketime";
 const SYSTEMCTL: &str =
     "#!/bin/sh\n[ \"$1 $2\" = 'enable --now' ] && shift 2 && echo \"$@\" > \"$0.units\"\n";
 
 pub struct Site {
     folder: tempfile::TempDir,
-    next_port: Cell<u16>,
 }
 
 pub struct Machine<'a> {
@@ -38,8 +37,7 @@ pub struct Machine<'a> {
 
 impl Site {
     pub fn new() -> Self {
-        let site =
-            Self { folder: scratch(), next_port: Cell::new(rand::random_range(10_000..14_000)) };
+        let site = Self { folder: scratch() };
         fs::create_dir(site.mail()).expect("created");
         site
     }
@@ -49,19 +47,8 @@ impl Site {
     }
 
     pub fn machine(&self, name: &'static str) -> Machine<'_> {
-        let is_free = |port| {
-            let address = ("127.0.0.1", port);
-            TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()
-        };
-        let ports = std::iter::repeat_with(|| self.next_port.replace(self.next_port.get() + 2));
-        let port = ports.take(40).find(|port| PORT_OFFSETS.iter().all(|it| is_free(port + it)));
-        let machine = Machine {
-            site: self,
-            name,
-            port: port.expect("free ports"),
-            clock: None,
-            running: vec![],
-        };
+        let port = reserve_machine_ports().expect("free ports");
+        let machine = Machine { site: self, name, port, clock: None, running: vec![] };
         fs::create_dir_all(machine.data()).expect("created");
         let systemctl = machine.root().join("systemctl");
         fs::write(&systemctl, SYSTEMCTL).expect("written");
@@ -92,6 +79,14 @@ impl Machine<'_> {
             self.start_units();
         }
         words
+    }
+
+    /// Waits until `status` succeeds and says `part`. An election can change its output at any time.
+    #[track_caller]
+    pub fn wait_for_status(&mut self, part: &str) {
+        wait_until(part, STATUS_WAIT, || {
+            self.says("tributary status --wait 60", 0, "").contains(part)
+        });
     }
 
     /// Changes a JSON file, named as in a command.

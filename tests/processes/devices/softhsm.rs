@@ -20,10 +20,7 @@ pub struct Device {
 pub fn is_installed() -> bool {
     let exists =
         Path::new(SOFTHSM).exists() && Command::new("softhsm2-util").arg("-v").output().is_ok();
-    if !exists {
-        needs::skip("there is no SoftHSM");
-    }
-    exists
+    needs::has("SoftHSM", exists)
 }
 
 impl Device {

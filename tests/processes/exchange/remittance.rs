@@ -10,7 +10,7 @@ use tributary_client::{Client, ClientConfig};
 
 use super::{Bank, WAIT, field, rates_of_today};
 use crate::background::Background;
-use crate::cluster::{Cluster, text, wait_until};
+use crate::cluster::{Cluster, eventually, text, wait_until};
 
 const ISSUED: [&str; 3] = ["450000", "800000", "400000"];
 const CURRENCIES: [&str; 3] = ["GBP", "EUR", "JPY"];
@@ -31,25 +31,19 @@ struct Parties {
 impl<'a> Dealer<'a> {
     /// A dealer ends at its start if its router is down, and a service manager then starts it again.
     fn start(bank: &'a Bank<'a>) -> Self {
-        let mut ready = None;
-        wait_until("the dealer quotes", WAIT, || {
-            ready = Some(bank.dealer("")).filter(|it| it.next_with("quoting as").is_some());
-            ready.is_some()
+        let process = eventually("the dealer quotes", WAIT, || {
+            Some(bank.dealer("")).filter(|it| it.next_with("quoting as").is_some())
         });
-        Self { bank, process: ready.expect("a dealer") }
+        Self { bank, process }
     }
 
-    /// Kills this dealer, a router and a leader, and runs `step` at once while they come back.
-    fn outage<T: Send>(
-        &mut self,
-        router: &str,
-        leader: &str,
-        step: impl FnOnce() -> T + Send,
-    ) -> T {
+    /// Kills this dealer, a router and a chain's leader, and runs `step` at once while they come back.
+    fn outage<T: Send>(&mut self, router: &str, chain: u64, step: impl FnOnce() -> T + Send) -> T {
         let cluster = self.bank.cluster;
+        // The leader comes first, because finding it needs a router.
+        cluster.kill_leader(chain);
         self.process.stop(Signal::SIGKILL);
         cluster.signal(&format!("{router}-router"), Signal::SIGKILL);
-        cluster.signal(leader, Signal::SIGKILL);
         let result = std::thread::scope(|scope| {
             let step = scope.spawn(step);
             *self = Self::start(self.bank);
@@ -74,7 +68,7 @@ fn a_remittance_and_its_return_happen_once_whatever_is_killed() {
     let balances = || [alpha.balance("ann"), charlie.balance(&kenji)];
 
     let check = format!("messages check-payee {kenji}*charlie Kenji_Sato");
-    let checked = second.outage("charlie", &cluster.elected(payees_chain), || alpha.insist(&check));
+    let checked = second.outage("charlie", payees_chain, || alpha.insist(&check));
     assert_eq!(checked["currency"], "JPY");
     // It comes back, and leaves the floats on the payer's chain. Later the relay that brings them is stopped.
     a_frozen_payee_gets_nothing(&alpha, &charlie, (&kenji, &field(&checked, "account")));
@@ -82,20 +76,16 @@ fn a_remittance_and_its_return_happen_once_whatever_is_killed() {
 
     let ask = format!("quote ann {kenji}*charlie --name Kenji_Sato --send 100.00");
     let _desk = quotes_need_an_approval(&alpha, &charlie, &ask);
-    let quoted = first.outage("bravo", &cluster.elected(hf_chain), || alpha.insist(&ask));
+    let quoted = first.outage("bravo", hf_chain, || alpha.insist(&ask));
     assert_eq!([&quoted["received"], &quoted["legs"][1]["amount"]], ["19840", "12450"]);
 
     let pay = format!("pay --quote {} --key gift --require-final", field(&quoted, "quote"));
-    let (relay, leader) = (
-        &cluster.processes("").into_iter().find(|it| it.contains("relay")).unwrap(),
-        cluster.elected(payers_chain),
-    );
-    second.outage("alpha", &leader, || alpha.insist(&format!("{pay} --dry-run")));
-    let leader = cluster.elected(payers_chain);
+    let relay = &cluster.processes("").into_iter().find(|it| it.contains("relay")).unwrap();
+    second.outage("alpha", payers_chain, || alpha.insist(&format!("{pay} --dry-run")));
     cluster.signal(relay, Signal::SIGSTOP);
     let paying = alpha.command(&pay).stdout(Stdio::null()).spawn();
     wait_until("the exchange is in transit", WAIT, || balances() == [40_000, 0]);
-    let paid = first.outage("alpha", &leader, || {
+    let paid = first.outage("alpha", payers_chain, || {
         cluster.signal(relay, Signal::SIGCONT);
         alpha.insist(&pay)
     });
@@ -112,8 +102,7 @@ fn a_remittance_and_its_return_happen_once_whatever_is_killed() {
         "agreed"
     );
     let back = format!("refund {id} --returned-by {kenji} --key recall --require-final");
-    let returned =
-        second.outage("charlie", &cluster.elected(payees_chain), || charlie.insist(&back));
+    let returned = second.outage("charlie", payees_chain, || charlie.insist(&back));
     only_one_return_is_paid(&alpha, &charlie, (&id, &kenji), &returned);
     assert_eq!(balances(), [49_840, 0]);
     assert_eq!(alpha.issued(CURRENCIES), ISSUED);

@@ -10,7 +10,7 @@ use tributary_testnet::reserve_address;
 use super::webhooks::{LOOPBACK, Receiver};
 use super::{Api, Reply, new_key, with};
 use crate::backup::Vault;
-use crate::cluster::{Cluster, SMALL, metrics, wait_until};
+use crate::cluster::{Cluster, SMALL, eventually, metrics, wait_until};
 
 const WAIT: Duration = Duration::from_secs(120);
 const EVENTS: &str = "/v1/clearing-events";
@@ -65,9 +65,7 @@ impl<'a> Member<'a> {
 /// Repeats as an SDK does.
 #[track_caller]
 fn done(send: impl Fn() -> Reply) -> Reply {
-    let mut last = None;
-    wait_until("an outcome", WAIT, || last.insert(send()).status < 429);
-    last.unwrap().is(201, &json!({}))
+    eventually("an outcome", WAIT, || Some(send()).filter(|it| it.status < 429)).is(201, &json!({}))
 }
 
 fn cover(key: &str, member: &str, amount: &str) -> Value {

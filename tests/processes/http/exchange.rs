@@ -10,7 +10,7 @@ use tributary_client::{AccountId, SigningKey};
 
 use super::bank::{Bank, TWO_BANKS};
 use super::{Reply, with};
-use crate::cluster::{Cluster, wait_until};
+use crate::cluster::{Cluster, eventually, wait_until};
 
 const WAIT: Duration = Duration::from_secs(120);
 const QUOTE_TIME: Duration = Duration::from_secs(1_800);
@@ -29,11 +29,8 @@ fn quote(bank: &Bank, asked: &Value) -> Reply {
 
 /// On a busy machine the dealer can be too late for one request.
 fn offer(bank: &Bank, asked: &Value) -> Reply {
-    let mut reply = None;
-    wait_until("the dealer answers", WAIT, || {
-        ![424, 504].contains(&reply.insert(quote(bank, asked)).status)
-    });
-    reply.unwrap().is(200, &json!({}))
+    let answer = || Some(quote(bank, asked)).filter(|it| ![424, 504].contains(&it.status));
+    eventually("the dealer answers", WAIT, answer).is(200, &json!({}))
 }
 
 /// The body that pays a new quote.
@@ -43,12 +40,11 @@ fn quoted(bank: &Bank, asked: &Value) -> Value {
 
 /// It is repeated while a float is on its way.
 fn pay(bank: &Bank, key: &str, body: &Value) -> Reply {
-    let mut reply = None;
-    wait_until("the exchange is decided", WAIT, || {
-        let last = reply.insert(bank.api.post("/v1/exchanges", key, body));
-        last.json["code"] != "float_too_low" && ![202, 503, 504].contains(&last.status)
-    });
-    reply.unwrap()
+    eventually("the exchange is decided", WAIT, || {
+        Some(bank.api.post("/v1/exchanges", key, body)).filter(|it| {
+            it.json["code"] != "float_too_low" && ![202, 503, 504].contains(&it.status)
+        })
+    })
 }
 
 fn to_shop(euro_cents: u64) -> Value {
@@ -113,10 +109,8 @@ fn start_dealer(alpha: &Bank, bravo: &Bank, runtime: &Runtime) {
             }
         }
     });
-    let mut book = Value::Null;
-    wait_until("the dealer has prices", WAIT, || {
-        book = rates();
-        book["silent"] == json!([])
+    let book = eventually("the dealer has prices", WAIT, || {
+        Some(rates()).filter(|it| it["silent"] == json!([]))
     });
     let price = json!({"from": "GBP", "to": "EUR", "rate": "1.25", "receive_max": "10000"});
     assert_eq!(book["data"], json!([with(price, &json!({"dealer": book["data"][0]["dealer"]}))]));

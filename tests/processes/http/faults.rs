@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::json;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
+use tributary_client::wall_clock;
 
 use super::{Api, Reply, market, payment};
-use crate::cluster::{Cluster, shown, wait_until};
+use crate::cluster::{Cluster, eventually, wait_until};
 
 const WAIT: Duration = Duration::from_secs(60);
 
@@ -53,7 +53,9 @@ fn a_payout_that_waits_for_money_is_pending_until_its_address_says_otherwise() {
     cluster.run(&["merchants", "--settled"]);
     cluster.signal("relay-1", Signal::SIGSTOP);
     let payout = json!({"kind": "payout", "payer": "shop", "payee": "ann", "amount": "200", "currency": "GBP"});
-    let pending = within(&api, 3, "2", &payout);
+    // The timeout can end before the chain has answered. A retry has the same key.
+    let submit = || Some(within(&api, 3, "2", &payout)).filter(|it| it.status != 504);
+    let pending = eventually("the chain answers", WAIT, submit);
     cluster.signal("relay-1", Signal::SIGCONT);
     let pending = pending.is(202, &json!({"status": "pending", "code": "awaiting_funds"}));
     let url = pending.field("url");
@@ -63,46 +65,34 @@ fn a_payout_that_waits_for_money_is_pending_until_its_address_says_otherwise() {
     api.ann_has(9_700);
 }
 
-/// Makes a program's wall clock this many hours fast. `None` without libfaketime.
-fn hours_later(hours: u32) -> Option<[(&'static str, String); 4]> {
-    let folders = std::fs::read_dir("/usr/lib").ok()?.flatten();
-    let mut libraries = folders.map(|folder| folder.path().join("faketime/libfaketime.so.1"));
-    Some([
-        ("LD_PRELOAD", shown(&libraries.find(|path| path.is_file())?).to_owned()),
-        ("FAKETIME", format!("+{hours}h")),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
-        ("NO_FAKE_STAT", "1".to_owned()),
-    ])
-}
-
 #[test]
 fn a_key_answers_the_first_outcome_after_23_hours_and_a_failover_but_not_after_25() {
-    if hours_later(0).is_none() {
-        return tributary_testing::needs::skip("libfaketime is not installed");
-    }
     let mut cluster = Cluster::up(&["--chains", "1", "--replicas", "3", "--relays", "1"]);
     cluster.open_market();
     let api = Api::start(&cluster, &[]);
     let paid = api.pay("paid", &payment(100)).is(201, &json!({})).field("id");
     let refused = api.pay("refused", &payment(10_000)).is(402, &json!({})).field("id");
-    let mut restart = |hours| {
-        cluster.stop();
-        cluster.environment = hours_later(hours).unwrap().into();
-        cluster.start(&[]);
-        (Api::start(&cluster, &[]), cluster.pid(&cluster.elected(1)).unwrap())
-    };
 
-    let (api, leader) = restart(23);
+    let Some(api) = restart_later(&mut cluster, 23) else { return };
     cluster_time_has_passed(&api, 23);
     let top_up = json!({"kind": "issue", "payee": "ann", "amount": "1000", "currency": "GBP"});
     api.pay("top-up", &top_up).is(201, &json!({}));
-    kill(Pid::from_raw(leader), Signal::SIGKILL).unwrap();
+    cluster.kill_leader(1);
     within(&api, 60, "paid", &payment(100)).is(201, &json!({"id": paid, "replayed": true}));
     within(&api, 60, "refused", &payment(10_000)).is(402, &json!({"id": refused}));
     api.ann_has(10_899);
 
-    let (api, _) = restart(25);
+    let api = restart_later(&mut cluster, 25).unwrap();
     within(&api, 60, "paid", &payment(100)).is(201, &json!({"replayed": false}));
+}
+
+/// Restarts the cluster with clocks that are this many hours fast. `None` without libfaketime.
+fn restart_later(cluster: &mut Cluster, hours: u64) -> Option<Api> {
+    cluster.stop();
+    cluster.set_clock(wall_clock().get() / 1_000 + hours * 3_600).then(|| {
+        cluster.start(&[]);
+        Api::start(cluster, &[])
+    })
 }
 
 /// Pays 1, and checks the time of its block.

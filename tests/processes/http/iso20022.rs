@@ -17,7 +17,7 @@ use tributary_reports::times::{DAY_MS, iso};
 use self::messages::{Transfer, answer, check, give_back, recall, transfers, uetr};
 use super::Reply;
 use super::bank::{Bank, TWO_BANKS};
-use crate::cluster::{Cluster, scratch, wait_until};
+use crate::cluster::{Cluster, eventually, scratch, wait_until};
 use crate::data::shared;
 use crate::packs::shorten_id_window;
 use crate::statements::check_schema;
@@ -67,12 +67,7 @@ impl Bank<'_> {
         let is_it = |it: &&Value| {
             it["uetr"] == uetr(number) && it["type"].as_str().unwrap().starts_with(kind)
         };
-        let mut found = None;
-        wait_until(kind, WAIT, || {
-            found = self.inbox().iter().find(is_it).cloned();
-            found.is_some()
-        });
-        let message = found.unwrap();
+        let message = eventually(kind, WAIT, || self.inbox().iter().find(is_it).cloned());
         valid(message["document"].as_str().unwrap());
         let path = format!("/v1/iso20022/inbox/{}", message["id"].as_str().unwrap());
         assert_eq!(self.api.send("DELETE", &path, &[], "").status, 204);

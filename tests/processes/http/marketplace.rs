@@ -8,7 +8,6 @@ mod shop;
 
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
 use serde_json::json;
 use tributary_testnet::Postgres;
 
@@ -58,8 +57,7 @@ fn trade(cluster: &Cluster, postgres: Option<&Postgres>) {
         replace_oldest();
     });
     for chain in 1..=3 {
-        let leader = cluster.elected(chain);
-        shop.sell_during(1 + chain, || cluster.signal(&leader, Signal::SIGKILL));
+        shop.sell_during(1 + chain, || cluster.kill_leader(chain));
     }
     cluster.wait_ready();
     cluster.run(&["merchants", "--settled"]);

@@ -178,10 +178,7 @@ fn events_come_complete_once_and_in_order_while_routers_and_nodes_are_killed() {
         });
         match round % 16 {
             3 => cluster.signal("router-1", Signal::SIGKILL),
-            6 | 12 => {
-                let leader = cluster.elected(1 + round % 16 / 12);
-                cluster.signal(&leader, Signal::SIGKILL);
-            }
+            6 | 12 => cluster.kill_leader(1 + round % 16 / 12),
             9 | 15 => {
                 streamed.extend(stream.by_ref().take(9));
                 cluster.wait_ready();

@@ -103,12 +103,13 @@ fn every_file_gets_its_right_answer() {
 }
 
 fn clock_ahead(files: &Files) {
+    if !tributary_testing::needs::has_program("faketime") {
+        return;
+    }
     let mut import = std::process::Command::new("faketime");
     import.args(["-f", "+3m", shown(&crate::cluster::program()), "--cluster", files.cluster.dir()]);
     import.args(["import", &files.path("qz-clock-ahead")]).env("DONT_FAKE_MONOTONIC", "1");
-    let Ok(output) = import.output() else {
-        return tributary_testing::needs::skip("there is no faketime");
-    };
+    let output = import.output().expect("faketime runs");
     let said = text(&output.stderr);
     assert!(said.contains("clock is 3m ahead of the router's, so nothing was submitted"), "{said}");
 }

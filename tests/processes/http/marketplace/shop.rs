@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use serde_json::{Value, json};
 
 use super::{CUSTOMERS, MERCHANTS, WAIT};
-use crate::cluster::wait_until;
+use crate::cluster::{eventually, wait_until};
 use crate::http::{Api, with};
 
 pub type Books = BTreeMap<String, Entry>;
@@ -151,12 +151,11 @@ impl Shop {
 
     /// Repeats the request, at each gateway in turn, until its outcome is known.
     fn post(&self, path: &str, key: &str, body: &Value, expected: u16) -> Value {
-        let mut answer = None;
-        wait_until(&format!("an answer to {path} {key}"), WAIT, || {
-            answer = self.try_post(path, key, body).ok();
-            answer.as_ref().is_some_and(|it| !matches!(it.0, 202 | 409 | 429 | 503 | 504))
+        let (status, text) = eventually(&format!("an answer to {path} {key}"), WAIT, || {
+            self.try_post(path, key, body)
+                .ok()
+                .filter(|it| !matches!(it.0, 202 | 409 | 429 | 503 | 504))
         });
-        let (status, text) = answer.unwrap();
         assert_eq!(status, expected, "{path} {key}: {text}");
         serde_json::from_str(&text).unwrap()
     }

@@ -10,7 +10,7 @@ use tributary_client::{new_payment_id, wall_clock};
 use tributary_testnet::Postgres;
 
 use super::{Api, attached, event_of, is_on_disk, order, payment, read, reference, shown, with};
-use crate::cluster::{Cluster, SMALL, wait_until};
+use crate::cluster::{Cluster, SMALL, eventually, wait_until};
 use crate::http::webhooks::{LOOPBACK, Receiver};
 
 const LIMIT: Duration = Duration::from_secs(120);
@@ -136,9 +136,8 @@ fn a_repeated_hold_does_not_read_the_index(api: &Api, postgres: &Postgres) {
 fn succeeds_without_names(cluster: &Cluster, command: &[&str]) -> Value {
     let arguments =
         [command, &["--key", command[0], "--timeout", "2s", "--output", "json"]].concat();
-    let mut output = None;
-    wait_until(command[0], LIMIT, || output.insert(cluster.run_raw(&arguments)).status.success());
-    serde_json::from_slice(&output.unwrap().stdout).unwrap()
+    let run = || Some(cluster.run_raw(&arguments)).filter(|it| it.status.success());
+    serde_json::from_slice(&eventually(command[0], LIMIT, run).stdout).unwrap()
 }
 
 fn another_machine_has_the_text(api: &Api, cluster: &Cluster, postgres: &Postgres) {
