@@ -8,7 +8,7 @@ const RELEASES: [&str; 2] = ["aee4b8e", "411897f"];
 const FOLDER: &str = "../../shared/releases";
 /// Stands in for a program that is missing.
 const MISSING: &str = r#"fn main() -> Result<(), &'static str> {
-    Err("there was no ../shared/releases when this was compiled: run `cargo xtask test`")
+    Err("there was no ../shared/releases when this was compiled: run `cargo xtask check`")
 }"#;
 
 fn main() -> io::Result<()> {
@@ -23,7 +23,7 @@ fn main() -> io::Result<()> {
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 // Cargo takes a missing file for a changed one, and would build all tests anew each
-                // time. So `cargo xtask test` tells when the releases have appeared.
+                // time. So `cargo xtask check` tells when the releases have appeared.
                 println!("cargo::rerun-if-env-changed=TRIBUTARY_HAS_RELEASES");
                 MISSING.to_owned()
             }

@@ -7,16 +7,16 @@
 //! | --- | --- |
 //! | [`rolling`] | payments while every process is upgraded, in both orders |
 //! | [`clients`] | old clients with today's routers, and today's clients with old ones |
-//! | [`stored`], [`stored_second`] | today's programs open the stored clusters |
+//! | [`stored`], [`stored_second`], [`stored_third`] | today's programs open the stored clusters |
 //! | [`files`] | they open API keys, webhooks, names and journals |
 //! | [`rules`] | the rules are upgraded once all replicas are |
 //! | [`clearing`] | opening positions, and old programs at the limit of a cover |
 //! | [`large_slot`] | a slot that an old import has filled moves after the upgrade |
 //! | [`bft`] | old routers, relays and front-ends with chains under BFT |
 //! | [`sdk`] | the programs for the old Rust SDKs compile and work |
-//! | [`shop`] | the shop for the old HTTP API works |
+//! | [`shop`] | the shops for the old HTTP APIs work |
 
-mod gateway;
+pub mod gateway;
 mod load;
 mod mixed;
 pub mod release;
@@ -33,5 +33,6 @@ mod sdk;
 mod shop;
 mod stored;
 mod stored_second;
+mod stored_third;
 
 pub use release::{FIRST, Programs, SECOND};

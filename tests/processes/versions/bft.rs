@@ -1,4 +1,4 @@
-//! The routers, relays and front-ends of both releases work with chains that have switched to BFT.
+//! The routers, relays and front-ends of the releases without BFT work with chains that have switched to it.
 
 use std::fs::{self, File};
 use std::process::Child;
@@ -23,7 +23,7 @@ fn released_routers_relays_and_front_ends_pay_read_and_prove_under_bft() {
         cluster.says(&format!("chain engine {chain} bft --yes"), 0, &[]);
     }
     pay_and_prove(&cluster, &first, 100);
-    shop::run(&cluster, &second, Sdk::Released);
+    shop::run(SECOND, &cluster, &second, Sdk::Released);
 
     cluster.signal("supervisor", Signal::SIGKILL);
     let mut children = Vec::new();

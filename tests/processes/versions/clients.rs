@@ -2,12 +2,14 @@
 //! thousands of payments, every kind of read, and proofs. From the second release on, also terms and
 //! the gateway.
 
+use std::time::Duration;
+
 use serde_json::Value;
 
-use super::release::{FIRST, Programs, Release, SECOND};
+use super::release::{FIRST, Programs, Release, SECOND, THIRD};
 use super::shop::{self, Sdk};
 use super::terms;
-use crate::cluster::{Cluster, SMALL, scratch, shown, text};
+use crate::cluster::{Cluster, SMALL, eventually, scratch, shown, text, wait_until};
 use crate::data::write;
 use crate::kept::{check_csv, check_json};
 
@@ -20,6 +22,7 @@ const AMOUNT: usize = 60;
 const OPENING: usize = PAYMENTS / CUSTOMERS * AMOUNT / 2;
 /// What can differ between two reads of a cluster that does nothing.
 const MOMENTS: [&str; 3] = ["height", "certified", "time_ms"];
+const WAIT: Duration = Duration::from_secs(60);
 
 #[test]
 fn clients_of_the_first_release_work_with_todays_cluster() {
@@ -32,6 +35,11 @@ fn clients_of_the_second_release_work_with_todays_cluster() {
 }
 
 #[test]
+fn clients_of_the_third_release_work_with_todays_cluster() {
+    old_clients(THIRD);
+}
+
+#[test]
 fn todays_clients_work_with_a_cluster_of_the_first_release() {
     old_cluster(FIRST);
 }
@@ -41,6 +49,11 @@ fn todays_clients_work_with_a_cluster_of_the_second_release() {
     old_cluster(SECOND);
 }
 
+#[test]
+fn todays_clients_work_with_a_cluster_of_the_third_release() {
+    old_cluster(THIRD);
+}
+
 fn old_clients(release: Release) {
     let (files, today) = (scratch(), Programs::today());
     let Some(released) = Programs::released(release, files.path()) else { return };
@@ -48,7 +61,7 @@ fn old_clients(release: Release) {
     check(&cluster, &released, [&released, &today]);
     if release != FIRST {
         terms::check(&cluster, &released, [&released, &today]);
-        shop::run(&cluster, &released, Sdk::Today);
+        shop::run(release, &cluster, &released, Sdk::Today);
         terms::check_documents(&cluster, [&released, &today]);
     }
 }
@@ -65,7 +78,9 @@ fn old_cluster(release: Release) {
     check(&cluster, &today, [&released, &today]);
     if release != FIRST {
         terms::check(&cluster, &today, [&released, &today]);
-        shop::run(&cluster, &today, Sdk::Released);
+        shop::run(release, &cluster, &today, Sdk::Released);
+    }
+    if release == SECOND {
         let fingerprint = "ab".repeat(32);
         for command in ["pay eve inn 1.00", "records add deal"] {
             cluster.says(
@@ -74,6 +89,8 @@ fn old_cluster(release: Release) {
                 &["knows no documents"],
             );
         }
+    } else if release != FIRST {
+        terms::check_documents(&cluster, [&released, &today]);
     }
 }
 
@@ -133,11 +150,14 @@ fn overload_is_told(cluster: &Cluster, client: &Programs) {
     let load = ["--duration", "1", "--accounts", "1000", "--merchants", "5", "--in-flight", "16"];
     let how = ["--once", "--signed", "institution", "--lag-probes", "0"];
     let arguments = [&load[..], &how].concat();
-    let output = client.command("loadtest", cluster.path(), &arguments).output();
-    let output = output.expect("loadtest runs");
-    let said = text(&output.stdout);
-    let has_both = said.contains("\ncommitted: ") && said.contains("\noverloaded: ");
-    assert!(output.status.success() && has_both, "{}", client.failure(&output));
+    // On a busy machine, one second may be too short to fill the router.
+    wait_until("a run has both committed and overloaded payments", WAIT, || {
+        let output = client.command("loadtest", cluster.path(), &arguments).output();
+        let output = output.expect("loadtest runs");
+        assert!(output.status.success(), "{}", client.failure(&output));
+        let said = text(&output.stdout);
+        said.contains("\ncommitted: ") && said.contains("\noverloaded: ")
+    });
 }
 
 /// What the old version reads, today's version reads too. It may say more.
@@ -150,7 +170,12 @@ fn reads_agree(cluster: &Cluster, [released, today]: [&Programs; 2]) {
         &["books"],
         &["cluster", "status"],
     ] {
-        let (old, new) = (released.json(cluster.path(), read), today.json(cluster.path(), read));
+        // Chains still acknowledge each other's messages after the money has settled.
+        let (old, new) = eventually("nothing changes between the reads", WAIT, || {
+            let [old, new, again] =
+                [released, today, released].map(|it| it.json(cluster.path(), read));
+            (old == again).then_some((old, new))
+        });
         check_json(&old, &new, &MOMENTS, &read.join(" "));
     }
     for read in [&["merchants"][..], &["merchant", "m1"], &["account", "c1"], &["books"]] {

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::gateway::{Gateway, SERVE};
 use super::release::unpack;
 use super::stored::read_json;
-use crate::cluster::{Cluster, scratch, shown, wait_until};
+use crate::cluster::{Cluster, eventually, scratch, shown};
 use crate::data::tests_folder;
 use crate::kept::check_json;
 
@@ -78,12 +78,7 @@ fn redirect_webhooks(cluster: &Cluster, said: &Value, receiver: &TcpListener) ->
 /// The next event that arrives. It must be of the active webhook, and signed with its secret.
 fn next_delivery(receiver: &TcpListener, secret: &str) -> Value {
     receiver.set_nonblocking(true).expect("set");
-    let mut accepted = None;
-    wait_until("a delivery", DELIVERED_WITHIN, || {
-        accepted = receiver.accept().ok();
-        accepted.is_some()
-    });
-    let (mut stream, _) = accepted.expect("a connection");
+    let (mut stream, _) = eventually("a delivery", DELIVERED_WITHIN, || receiver.accept().ok());
     let mut reader = BufReader::new(&stream);
     let lines = (&mut reader).lines().map(|line| line.expect("a header"));
     let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();

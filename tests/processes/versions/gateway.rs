@@ -31,6 +31,14 @@ impl Gateway {
         reply(request.header("authorization", format!("Bearer {api_key}")).call())
     }
 
+    /// Posts a document, which must be accepted.
+    pub fn post(&self, api_key: &str, path: &str, media_type: &str, document: &str) {
+        let request = self.agent.post(self.url.clone() + path).content_type(media_type);
+        let request = request.header("authorization", format!("Bearer {api_key}"));
+        let (head, mut body) = request.send(document).expect("the gateway replies").into_parts();
+        assert!(head.status.is_success(), "{path}: {:?}", body.read_to_string());
+    }
+
     /// Pays under an idempotency key. Returns the status and the body of the reply.
     pub fn pay(&self, api_key: &str, key: &str, payment: &Value) -> (u16, Value) {
         let request = self.agent.post(self.url.clone() + "/v1/payments");

@@ -14,15 +14,14 @@
 //! ```
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tributary_service::Topology;
 
-use super::release::{FIRST, Programs, Release};
-use crate::cluster::{Cluster, metrics, scratch, wait_until};
+use super::release::{FIRST, Programs, Release, write_script};
+use crate::cluster::{Cluster, eventually, metrics, scratch, wait_until};
 
 /// Each has a program of its own in the first release.
 const ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
@@ -32,7 +31,7 @@ const NODE_SETTINGS: &str = "--set limits.checkpoint_after_blocks=20 --set limit
 const CUT_INDEX_MIN: f64 = 10.0;
 /// How long a process may take until it runs as another version and is ready.
 const UPGRADED_WITHIN: Duration = Duration::from_secs(60);
-/// How often leaders are restarted until a certain version leads.
+/// How often a step is repeated whose result depends on who wins an election.
 const ELECTIONS_MAX: usize = 20;
 
 pub struct MixedCluster {
@@ -93,10 +92,7 @@ case "$role" in
 esac
 "#
         );
-        let draft = path.with_extension("new");
-        fs::write(&draft, script).expect("written");
-        fs::set_permissions(&draft, fs::Permissions::from_mode(0o755)).expect("executable");
-        fs::rename(draft, path).expect("renamed");
+        write_script(path, &script);
     }
 
     /// Restarts processes as today's version, all at once, and waits until they are ready.
@@ -140,15 +136,19 @@ esac
         wait_until("every leader has cut its log", UPGRADED_WITHIN, || {
             (1..).zip(self.leaders()).all(|(chain, leader)| {
                 let label = format!(r#"chain="{chain}""#);
-                // Release 0.1 has one metric for all of Raft's figures.
-                let is_first = |line: &str| {
-                    line.starts_with("tributary_raft_first_index{")
-                        || (line.starts_with("tributary_raft{") && line.contains(r#""first""#))
-                };
-                !away.contains(&leader.as_str())
-                    && self.sum(&leader, |it| is_first(it) && it.contains(&label)) > CUT_INDEX_MIN
+                !away.contains(&leader.as_str()) && self.has_cut_log(&leader, &label)
             })
         });
+    }
+
+    /// Whether a node has cut the log of a chain whose metrics have this label.
+    fn has_cut_log(&self, name: &str, label: &str) -> bool {
+        // Release 0.1 has one metric for all of Raft's figures.
+        let is_first = |line: &str| {
+            line.starts_with("tributary_raft_first_index{")
+                || (line.starts_with("tributary_raft{") && line.contains(r#""first""#))
+        };
+        self.sum(name, |it| is_first(it) && it.contains(label)) > CUT_INDEX_MIN
     }
 
     /// The sum of the chosen lines of a node's metrics.
@@ -164,6 +164,12 @@ esac
     pub fn wait_for_old_blocks(&self, names: &[&str]) {
         for name in names {
             let sum = |metric: &str| self.sum(name, |line| line.starts_with(metric));
+            // After an election, the new leader may have sent its whole log in place of a snapshot.
+            for _ in (0..ELECTIONS_MAX).take_while(|_| !self.has_cut_log(name, "chain")) {
+                eprintln!("{name} has got no snapshot, and loses its disk again");
+                self.lose_disks(&[name]);
+                self.restart(&[name]);
+            }
             wait_until(&format!("{name} fetches old blocks"), UPGRADED_WITHIN, || {
                 sum("tributary_archive_fetched_blocks_total{") > 0.0
             });
@@ -187,15 +193,12 @@ esac
 
     /// The leader of each chain, once all have one.
     fn leaders(&self) -> Vec<String> {
-        let mut leaders = Vec::new();
-        wait_until("every chain has a leader", UPGRADED_WITHIN, || {
+        eventually("every chain has a leader", UPGRADED_WITHIN, || {
             let status = self.cluster.status();
             let chains = status["chains"].as_array().expect("a list");
             let names = chains.iter().map(|chain| chain["leader"].as_str().map(str::to_owned));
-            leaders = names.collect::<Option<_>>().unwrap_or_default();
-            !leaders.is_empty()
-        });
-        leaders
+            names.collect::<Option<Vec<_>>>().filter(|leaders| !leaders.is_empty())
+        })
     }
 
     /// Restarts processes, all at once, and waits until every process is ready.

@@ -1,8 +1,9 @@
 //! The files of the releases, and the programs of a version.
 
-use std::fmt;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::{fmt, fs};
 
 use serde_json::Value;
 use tributary_testing::needs;
@@ -19,6 +20,8 @@ pub struct Release {
 pub const FIRST: Release = Release { commit: "aee4b8e" };
 /// Has all roles in `tributary`. Its newest rules are version 7.
 pub const SECOND: Release = Release { commit: "411897f" };
+/// Adds consortia, BFT and the institution's database. Its newest rules are version 8.
+pub const THIRD: Release = Release { commit: "217d6ac" };
 
 impl Release {
     /// The file of this release whose name ends so. Where it is missing, the test counts as skipped.
@@ -39,6 +42,14 @@ pub fn unpack(archive: &Path, folder: &Path) {
     let arguments = ["--extract", "--file", shown(archive), "--directory", shown(folder)];
     let output = Command::new("tar").args(arguments).output().expect("tar runs");
     assert!(output.status.success(), "{}: {}", archive.display(), text(&output.stderr));
+}
+
+/// Writes an executable file. It may replace a program that runs.
+pub fn write_script(path: &Path, script: &str) {
+    let draft = path.with_extension("new");
+    fs::write(&draft, script).expect("written");
+    fs::set_permissions(&draft, fs::Permissions::from_mode(0o755)).expect("executable");
+    fs::rename(draft, path).expect("renamed");
 }
 
 /// The programs of one version.
@@ -92,7 +103,8 @@ impl Programs {
         }
         let mut command = Command::new(program);
         command.env("TRIBUTARY_CLUSTER", directory).args(arguments).stdin(Stdio::null());
-        command.envs(self.environment.iter().cloned());
+        // As in `Cluster::command`, this spares the clearing of huge pages.
+        command.env("GLIBC_TUNABLES", "").envs(self.environment.iter().cloned());
         command
     }
 

@@ -1,8 +1,10 @@
 //! Every process of a cluster is upgraded while clients of both versions pay.
 
+use tributary_client::RULES_MAX;
+
 use super::load::Load;
 use super::mixed::MixedCluster;
-use super::release::{FIRST, Release, SECOND};
+use super::release::{FIRST, Release, SECOND, THIRD};
 
 /// The processes of each machine with replicas. A leader that stops hands over to the first of
 /// those that have its whole log, so a version that is to lead is on the first machine.
@@ -18,6 +20,27 @@ fn nodes_then_router_rules_and_relays_of_the_second_release_are_upgraded() {
 #[test]
 fn routers_and_relays_then_nodes_of_the_first_release_are_upgraded() {
     nodes_last(FIRST);
+}
+
+#[test]
+fn nodes_then_router_rules_and_relays_of_the_third_release_are_upgraded() {
+    nodes_first(THIRD);
+}
+
+#[test]
+fn routers_and_relays_then_bft_validators_of_the_third_release_are_upgraded() {
+    let options = ["--chains", "2", "--relays", "1", "--engine", "bft"];
+    let Some(mixed) = MixedCluster::up(THIRD, &options) else { return };
+    let load = Load::start(mixed.cluster.path(), &mixed.released, &mixed.today);
+    mixed.upgrade(&["router-1", "relay-1"]);
+    load.wait_for_payments();
+    // After the second machine, every quorum has validators of both versions.
+    for machine in MACHINES.iter().chain(&[["shard-4", "hf-4"]]) {
+        mixed.upgrade_drained(machine);
+        load.wait_for_payments();
+    }
+    load.finish([&mixed.released, &mixed.today]);
+    assert_eq!(mixed.cluster.json(&["evidence", "list"]), serde_json::json!([]));
 }
 
 mod long {
@@ -52,7 +75,12 @@ fn nodes_first(release: Release) {
     upgrade(&MACHINES[2]);
     upgrade(&["router-1"]);
     // Old relays and clients go on under the newest rules.
-    mixed.cluster.says("rules upgrade", 0, &["Chain 1 changed"]);
+    let has_newest = mixed.cluster.json(&["rules"])[0]["version"] == RULES_MAX;
+    mixed.cluster.says(
+        "rules upgrade",
+        0,
+        &[if has_newest { "already" } else { "Chain 1 changed" }],
+    );
     load.wait_for_payments();
     upgrade(&["relay-1", "relay-2"]);
     load.finish([&mixed.released, &mixed.today]);

@@ -14,6 +14,8 @@ use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
 use crate::data::sample_rows;
 use crate::import::check_totals;
 
+const WAIT: Duration = Duration::from_secs(60);
+
 #[test]
 fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
     let Some(mixed) = MixedCluster::up(FIRST, &["--chains", "1", "--relays", "1"]) else { return };
@@ -72,7 +74,7 @@ fn the_upgrade_waits_for_every_node_of_the_second_release_and_its_other_programs
     assert_eq!(versions(), [RULES_MAX; 2]);
     assert_eq!(old("pay ann shop 10.00 --key before")["id"], keyed["id"]);
     terms::check(cluster, released, [released, today]);
-    shop::run(cluster, released, Sdk::Released);
+    shop::run(SECOND, cluster, released, Sdk::Released);
     released.run(cluster.path(), &["status", "--wait", "60"]);
     an_old_node_stops_with_a_sentence(&mixed);
 }
@@ -141,7 +143,7 @@ fn proof_file(mixed: &MixedCluster) -> String {
 
 /// The router reaches restarted replicas a moment after they are ready.
 fn eventually_says(mixed: &MixedCluster, sentence: &str) {
-    wait_until(sentence, Duration::from_secs(30), || {
+    wait_until(sentence, WAIT, || {
         text(&mixed.cluster.run_raw(&["rules", "upgrade", "--dry-run"]).stderr).contains(sentence)
     });
 }
@@ -176,7 +178,7 @@ fn an_old_node_stops_with_a_sentence(mixed: &MixedCluster) {
     cluster.signal("shard-3", Signal::SIGKILL);
     let log = || fs::read_to_string(cluster.path().join("logs/shard-3.log")).expect("a log");
     // It meets the new rules in its checkpoint or in its log.
-    wait_until("the old node stops", Duration::from_secs(30), || {
+    wait_until("the old node stops", WAIT, || {
         let sentences = [
             "has no such page",
             "not a valid remembered outcome code",

@@ -26,7 +26,7 @@ fn programs_for_the_old_sdks_reconcile_their_day() {
 fn run_program(release: Release, cluster: &Cluster) -> String {
     let files = scratch();
     let program = Programs::today().folder().join(format!("examples/released-{release}"));
-    assert!(program.is_file(), "{} is missing: run `cargo xtask test`", program.display());
+    assert!(program.is_file(), "{} is missing: run `cargo xtask check`", program.display());
     let mut command = Command::new(program);
     command.arg(cluster.path().join("client.toml")).current_dir(files.path());
     let output = command.output().expect("the program runs");
