@@ -5,33 +5,40 @@
 //! killed, that of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an
 //! outcome from before. `backup-N.tar.gz` is a backup of the cluster of `rules-7`, in format N.
 //!
-//! A version that changes the rules or the format on disk adds a fixture and keeps the older ones. For
-//! backups its name is `backup-N`.
+//! The modules describe the fixtures of the other formats. The release 217d6ac wrote those.
+//!
+//! A version that changes the rules or a format on disk adds a fixture and keeps the older ones. Today's
+//! programs write it. For the fixtures of the modules, `TRIBUTARY_FIXTURE_PROGRAMS` can name another
+//! folder with `tributary` and `tributary-verify`, by its absolute path.
 //!
 //! ```console
-//! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-8 \
-//!     cargo nextest run --release --workspace --run-ignored only -E 'test(a_fixture_is_written)'
+//! $ TRIBUTARY_FIXTURE=packs-1 cargo test --test processes -- --ignored a_fixture_is_written
 //! ```
 
-use std::fs::File;
+mod fixture;
+
+mod bft;
+mod packs;
+mod sql;
+mod topology;
+mod verifier;
+mod warehouse;
+
 use std::net::{TcpListener, UdpSocket};
-use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tributary_service::Topology;
-use tributary_service::data_dir::{self, Origin};
 
+use self::fixture::{CENTURY, Fixture, SINGLE, pack, stored, unpack};
 use crate::backup::Vault;
-use crate::cluster::{Cluster, scratch, shown, text, wait_until};
-use crate::data::{parse_merchants, sample_rows, tests_folder};
+use crate::cluster::{Cluster, scratch, shown, wait_until};
+use crate::data::{parse_merchants, sample_rows};
 use crate::import::check_totals;
 use crate::kept::{check_csv, check_json};
+use crate::versions::Programs;
 
-/// Path of the fixture to write, without extension, from the root of the repository.
-const FIXTURE_VARIABLE: &str = "TRIBUTARY_FIXTURE";
 /// Fixtures of later versions began with this one and were upgraded, as real clusters are.
 const RULES_OF_GENESIS: u64 = 5;
 /// From this version on, a fixture has an added chain, slots that moved both ways, changed
@@ -39,8 +46,6 @@ const RULES_OF_GENESIS: u64 = 5;
 const RULES_WITH_SHAPE: u64 = 7;
 /// The fixture whose cluster was backed up.
 const RULES_OF_BACKUP: u64 = 7;
-/// Longer than any fixture is used.
-const CENTURY: &str = "36500d";
 /// Number of imported rows in a fixture.
 const ROWS: usize = 200;
 /// Blocks between two checkpoints of the user chain.
@@ -49,15 +54,6 @@ const CHECKPOINT_BLOCKS: u64 = 50;
 const TAIL_PAYMENTS: usize = 5;
 /// Deadline for block time to catch up with the clock. It advances by at most an hour per block.
 const TIME_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
-
-fn fixtures() -> PathBuf {
-    tests_folder().join("fixtures")
-}
-
-fn tar(arguments: &[&str]) {
-    let output = Command::new("tar").args(arguments).output().expect("tar runs");
-    assert!(output.status.success(), "{}", text(&output.stderr));
-}
 
 /// Balances of merchants and accounts after settlement.
 fn balances(cluster: &Cluster) -> Value {
@@ -126,11 +122,11 @@ fn a_backup_of_format_2_is_restored_from_its_checkpoints_and_accepts_payments() 
 
 #[test]
 fn a_backup_of_format_1_gets_checkpoints_and_later_blocks() {
-    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
+    let cluster = &unpack_cluster(RULES_OF_BACKUP).cluster;
     let vault = Vault::in_folder(unpack("backup-1"));
     let first_file = || std::fs::read(vault.path("backup/chain-1/0/1")).expect("read");
     let (id, before) = (std::fs::read_to_string(vault.path("id")).expect("an id"), first_file());
-    vault.restore_over(&cluster, &id);
+    vault.restore_over(cluster, &id);
     cluster.run(&["cluster", "renew"]);
     cluster.start(&[]);
     let issue =
@@ -139,45 +135,34 @@ fn a_backup_of_format_1_gets_checkpoints_and_later_blocks() {
     let says = |verb, parts: &[&str]| cluster.says(&vault.line(verb, "backup"), 0, parts);
     says("checkpoint", &["Chain 1 began at the genesis", &id]);
     says("verify --from-checkpoints", &["Chain 1 began at its checkpoint", &id]);
-    let later = vault.create(&cluster);
+    let later = vault.create(cluster);
     assert_ne!(later, id);
     says("checkpoint", &["Chain 1 began at its checkpoint"]);
     says("verify", &[&later]);
     assert_eq!(first_file(), before);
     cluster.stop();
-    vault.restore_over(&cluster, &later);
-    check_cluster(&cluster, RULES_OF_BACKUP);
+    vault.restore_over(cluster, &later);
+    check_cluster(cluster, RULES_OF_BACKUP);
 }
 
-fn unpack(name: &str) -> tempfile::TempDir {
-    let (files, archive) = (scratch(), fixtures().join(format!("{name}.tar.gz")));
-    tar(&["--extract", "--gzip", "--file", shown(&archive), "--directory", shown(files.path())]);
-    files
-}
-
-/// Copies of a fixture have the same keys and ports, so their nodes would take each other for their
-/// own. The first value keeps other copies from running until it is dropped.
-fn unpacked_cluster(rules: u64) -> (File, Cluster) {
-    let lock = File::open(fixtures().join(format!("rules-{rules}.tar.gz"))).expect("a fixture");
-    lock.lock().expect("locked");
-    (lock, Cluster::in_directory(unpack(&format!("rules-{rules}"))))
+fn unpack_cluster(rules: u64) -> Fixture {
+    Fixture::unpack(&format!("rules-{rules}"))
 }
 
 fn check(rules: u64) {
-    let (_alone, cluster) = unpacked_cluster(rules);
-    check_cluster(&cluster, rules);
+    check_cluster(&unpack_cluster(rules).cluster, rules);
 }
 
 fn check_backup(format: u8) {
-    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
+    let cluster = &unpack_cluster(RULES_OF_BACKUP).cluster;
     let vault = Vault::in_folder(unpack(&format!("backup-{format}")));
     let id = std::fs::read_to_string(vault.path("id")).expect("an id");
-    vault.restore_over(&cluster, &id);
-    check_cluster(&cluster, RULES_OF_BACKUP);
+    vault.restore_over(cluster, &id);
+    check_cluster(cluster, RULES_OF_BACKUP);
 }
 
 fn check_cluster(cluster: &Cluster, rules: u64) {
-    let expected = fixtures().join(format!("rules-{rules}.json"));
+    let expected = stored(&format!("rules-{rules}"), "json");
     let expected = std::fs::read_to_string(expected).expect("expected");
     let expected: Value = serde_json::from_str(&expected).expect("JSON");
     assert_eq!(genesis(cluster)["parameters"]["rules"], rules.min(RULES_OF_GENESIS));
@@ -247,60 +232,51 @@ fn genesis(cluster: &Cluster) -> Value {
     serde_json::from_str(&text).expect("JSON")
 }
 
-/// `cluster up` creates clusters with the newest rules only.
-fn begin_again_with_rules(cluster: &Cluster, rules: u64) {
-    cluster.stop();
-    let mut genesis = genesis(cluster);
-    genesis["parameters"]["rules"] = rules.min(RULES_OF_GENESIS).into();
-    std::fs::write(cluster.path().join("genesis.json"), genesis.to_string()).expect("written");
-    for node in ["shard-1", "hf-1"] {
-        let data = cluster.path().join(node).join("data");
-        std::fs::remove_dir_all(&data).expect("deleted");
-        data_dir::create(&data, Origin::New, []).expect("created");
-    }
-    cluster.start(&[]);
-}
-
 #[test]
 #[ignore = "not a test: it writes a fixture"]
 fn a_fixture_is_written() {
-    let fixture = std::env::var_os(FIXTURE_VARIABLE).expect("TRIBUTARY_FIXTURE names the fixture");
-    let fixture = tests_folder().join("..").join(fixture);
-    if fixture.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"backup-")) {
-        write_backup(&fixture);
-    } else {
-        write_cluster(&fixture);
+    let name = std::env::var("TRIBUTARY_FIXTURE").expect("TRIBUTARY_FIXTURE names the fixture");
+    let (format, version) = name.split_once('-').expect("a name such as rules-8");
+    let programs = std::env::var_os("TRIBUTARY_FIXTURE_PROGRAMS");
+    let mut fixture =
+        Fixture::new(programs.map_or_else(Programs::today, |it| Programs::at(it.as_ref())));
+    match format {
+        "backup" => return write_backup(&name),
+        "bft" => bft::write(&fixture),
+        "packs" => packs::write(&fixture),
+        "rules" => write_cluster(&fixture, version.parse().expect("a version")),
+        "sql" => sql::write(&fixture),
+        "topology" => topology::write(&fixture),
+        "verifier" => verifier::write(&fixture),
+        "warehouse" => warehouse::write(&mut fixture),
+        _ => panic!("there is no format {format}"),
     }
+    pack(&name, &fixture.path(""), &["."]);
 }
 
-fn write_backup(fixture: &Path) {
-    let (_alone, cluster) = unpacked_cluster(RULES_OF_BACKUP);
+fn write_backup(name: &str) {
+    let cluster = &unpack_cluster(RULES_OF_BACKUP).cluster;
     cluster.run(&["cluster", "renew"]);
     cluster.start(&[]);
-    let vault = Vault::new(&cluster);
-    std::fs::write(vault.path("id"), vault.create(&cluster)).expect("written");
+    let vault = Vault::new(cluster);
+    std::fs::write(vault.path("id"), vault.create(cluster)).expect("written");
     cluster.says(&vault.line("checkpoint", "backup"), 0, &[]);
-    pack(fixture, &vault.path(""), &["backup", "key", "id"]);
+    pack(name, &vault.path(""), &["backup", "key", "id"]);
 }
 
-fn write_cluster(fixture: &Path) {
+fn write_cluster(fixture: &Fixture, rules: u64) {
     let files = scratch();
     let data = sample_rows(files.path(), ROWS);
-    let cluster = Cluster::up(&["--chains", "1", "--replicas", "1", "--relays", "1"]);
-    let name = fixture.file_name().and_then(|name| name.to_str());
-    let rules = name.and_then(|name| name.strip_prefix("rules-")?.parse().ok());
-    let rules = rules.expect("the name ends in rules-N");
-    begin_again_with_rules(&cluster, rules);
-    let terms = |key| (rules > RULES_OF_GENESIS).then(|| use_terms(&cluster, key));
-    let config = cluster.path().join("shard-1/config.toml");
-    let limits = format!("\n[limits]\ncheckpoint_after_blocks = {CHECKPOINT_BLOCKS}\n");
-    let content = std::fs::read_to_string(&config).expect("configuration") + &limits;
-    std::fs::write(config, content).expect("written");
+    let cluster = &fixture.cluster;
+    fixture.create(SINGLE, &[("rules", rules.min(RULES_OF_GENESIS))]);
+    let terms = |key| (rules > RULES_OF_GENESIS).then(|| use_terms(cluster, key));
+    fixture
+        .configure("shard-1", &format!("[limits]\ncheckpoint_after_blocks = {CHECKPOINT_BLOCKS}"));
     cluster.signal("shard-1", Signal::SIGKILL);
     cluster.wait_ready();
 
     cluster.run(&["import", shown(&data.path)]);
-    check_totals(&cluster, &data.totals);
+    check_totals(cluster, &data.totals);
     let own = files.path().join("own.csv");
     crate::data::write(
         &own,
@@ -328,7 +304,7 @@ fn write_cluster(fixture: &Path) {
     change_shape("chain move --slots 12000-16383 --to 1");
     let expected = json!({
         "terms": terms,
-        "balances": balances(&cluster),
+        "balances": balances(cluster),
         "payment": cluster.json(&["payment", id]),
     });
     cluster.signal("supervisor", Signal::SIGKILL);
@@ -336,16 +312,5 @@ fn write_cluster(fixture: &Path) {
     cluster.stop();
 
     let text = serde_json::to_string_pretty(&expected).expect("JSON") + "\n";
-    std::fs::write(fixture.with_extension("json"), text).expect("written");
-    pack(fixture, cluster.path().parent().expect("the scratch directory"), &["."]);
-}
-
-fn pack(fixture: &Path, folder: &Path, names: &[&str]) {
-    let archive = fixture.with_extension("tar.gz");
-    let owner = ["--owner=0", "--group=0", "--numeric-owner", "--sort=name", "--sparse"];
-    let left_out =
-        ["logs/*", "run/*", "*.reserved", "rocksdb/LOG*"].map(|one| format!("--exclude={one}"));
-    let left_out = left_out.each_ref().map(String::as_str);
-    let what = ["--create", "--use-compress-program=gzip -9", "--file", shown(&archive)];
-    tar(&[&what[..], &owner, &left_out, &["--directory", shown(folder)], names].concat());
+    std::fs::write(stored(&format!("rules-{rules}"), "json"), text).expect("written");
 }
