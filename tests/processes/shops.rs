@@ -97,12 +97,24 @@ async fn a_shop_that_builds_its_payment_in_a_retry_loop_takes_the_order_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_that_repeats_all_orders_after_a_long_outage_learns_what_became_of_them() {
     /// The orders are this near to the end of their window.
-    const LEFT_MS: u64 = 8_000;
+    const LEFT_MS: u64 = 3_000;
+    /// On a busy machine the first order can miss that end. It then moves no money.
+    const ATTEMPTS_MAX: usize = 10;
     let cluster = Cluster::up(SMALL);
     let shop = Shop::open(&cluster, 100).await;
-    let end: TimeMs = wall_clock().plus_ms(LEFT_MS);
-    let placed = end.minus_ms(shop.client.genesis().parameters.id_window_back_ms);
-    assert_eq!(shop.sell(&Order::new("sent", placed, 1), PRICE).await, Ok("shipped"));
+    let mut attempts = 1..=ATTEMPTS_MAX;
+    let (placed, end) = loop {
+        attempts.next().expect("an order arrives within its window");
+        let end: TimeMs = wall_clock().plus_ms(LEFT_MS);
+        let placed = end.minus_ms(shop.client.genesis().parameters.id_window_back_ms);
+        let sold = shop.sell(&Order::new("sent", placed, 1), PRICE).await;
+        if wall_clock() < end
+            || !matches!(sold, Err(PayError::Refused { code: OutcomeCode::Expired, .. }))
+        {
+            assert_eq!(sold, Ok("shipped"));
+            break (placed, end);
+        }
+    };
     cluster.signal("shard-1", Signal::SIGKILL);
     let limit = Duration::from_millis(2 * LEFT_MS);
     wait_until("the window has closed", limit, || wall_clock() > end);
