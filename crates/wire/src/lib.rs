@@ -32,6 +32,9 @@ pub use refusal::RefusalCause;
 #[doc(hidden)]
 pub use released::{denial, outdated, placed};
 
+use std::hint::black_box;
+
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -46,6 +49,7 @@ pub const MESSAGE_BYTES_MAX: usize = 8 << 20;
 pub struct WireError(String);
 
 #[must_use]
+#[inline(never)]
 pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     postcard::serialize_with_flavor(message, GrowingBuffer::new())
         .expect("messages have no unserialisable parts")
@@ -55,10 +59,25 @@ pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
 ///
 /// # Errors
 /// [`WireError`] if `bytes` is not exactly one message.
+#[inline(never)]
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, WireError> {
     match postcard::take_from_bytes(bytes) {
         Ok((message, [])) => Ok(message),
         Ok((_, rest)) => Err(WireError(format!("{} bytes after the end", rest.len()))),
         Err(error) => Err(WireError(error.to_string())),
     }
+}
+
+/// Makes this crate compile the codecs of all large messages. The compiler shares the instances of an
+/// `#[inline(never)]` function with dependent crates, which would otherwise each compile their own.
+#[doc(hidden)]
+#[inline(never)]
+pub fn compile_codecs() {
+    fn compile<T: Serialize + DeserializeOwned>() {
+        black_box((encode::<T> as fn(_) -> _, decode::<T> as fn(_) -> _));
+    }
+    compile::<node::NodeRequest>();
+    compile::<node::NodeReply>();
+    compile::<router::RouterRequest>();
+    compile::<router::RouterReply>();
 }
