@@ -128,7 +128,7 @@ impl Import {
     /// Of the rows whose payment does not have the reference itself. Call it after [`Import::set_up`].
     pub fn long_references(&self) -> impl Iterator<Item = ReferenceText> {
         let now = wall_clock();
-        self.rows.rows.iter().zip(&self.states).filter_map(move |(row, state)| {
+        compiled_here(self.rows.rows.iter().zip(&self.states).filter_map(move |(row, state)| {
             let sent = match state {
                 State::Unpaid => now,
                 // Any erasure of its customer's texts may have come after it.
@@ -142,7 +142,7 @@ impl Import {
                 self.rows.reference(row),
                 sent,
             )
-        })
+        }))
     }
 
     /// Whether the cluster kept any keys when the import began.
@@ -273,4 +273,12 @@ impl Import {
         }
         Ok(note)
     }
+}
+
+/// Erases the type of an iterator over all rows, so that it is compiled in this optimized crate and not
+/// in its caller's.
+pub(crate) fn compiled_here<'a, T>(
+    rows: impl Iterator<Item = T> + Send + Sync + 'a,
+) -> Box<dyn Iterator<Item = T> + Send + Sync + 'a> {
+    Box::new(rows)
 }

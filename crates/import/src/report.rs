@@ -7,7 +7,7 @@ use serde::Serialize;
 use time::Date;
 use tributary_client::{Amount, AssetCode, Balance, OutcomeCode};
 
-use crate::import::{Import, State};
+use crate::import::{Import, State, compiled_here};
 use crate::rows::RowKind;
 
 /// The outcome of a row that an import did not get to, or got no answer for.
@@ -123,18 +123,20 @@ impl Import {
 
     /// The rows that a chain refused, in the order in which they were submitted.
     pub fn refused(&self) -> impl Iterator<Item = RowReport<'_>> {
-        self.rows.rows.iter().zip(&self.states).filter_map(|(row, state)| match state {
-            State::Final(code) if !code.is_committed() => Some(RowReport {
-                line: row.line,
-                reference: self.rows.reference(row),
-                outcome: code.as_str(),
-                reason: code.reason(),
-                column: None,
-                amount: Some(row.amount.into()),
-                currency: Some(self.rows.parties[row.payer()].currency),
-            }),
-            _ => None,
-        })
+        compiled_here(self.rows.rows.iter().zip(&self.states).filter_map(
+            |(row, state)| match state {
+                State::Final(code) if !code.is_committed() => Some(RowReport {
+                    line: row.line,
+                    reference: self.rows.reference(row),
+                    outcome: code.as_str(),
+                    reason: code.reason(),
+                    column: None,
+                    amount: Some(row.amount.into()),
+                    currency: Some(self.rows.parties[row.payer()].currency),
+                }),
+                _ => None,
+            },
+        ))
     }
 
     /// The bad rows, then those that the map ignores.

@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, OnceCell};
 use tributary_client::{AccountClass, AccountId, AccountName, InstitutionId};
 use tributary_database::names::{
@@ -195,23 +196,29 @@ impl NameBook {
     }
 
     /// Returns what the old files may get: nothing that is erased.
-    async fn add(&self, names: &[NewName]) -> Result<Vec<NewName>> {
-        self.prepare().await?;
-        self.database.add_names(self.institution, names).await?;
-        let mut shared = Vec::new();
-        if !self.shares_files() {
-            return Ok(shared);
-        }
-        for batch in names.chunks(BATCH_NAMES) {
-            let ids: Vec<_> = batch.iter().map(|it| it.key(self.institution).as_id()).collect();
-            let stored = self.database.profiles(&ids).await?;
-            shared.extend(batch.iter().zip(ids).filter_map(|(new, id)| {
-                let profile = stored.get(id)?;
-                let display_name = profile.display_name.clone();
-                Some(NewName { is_merchant: new.is_merchant, name: profile.name?, display_name })
-            }));
-        }
-        Ok(shared)
+    fn add<'a>(&'a self, names: &'a [NewName]) -> BoxFuture<'a, Result<Vec<NewName>>> {
+        Box::pin(async move {
+            self.prepare().await?;
+            self.database.add_names(self.institution, names).await?;
+            let mut shared = Vec::new();
+            if !self.shares_files() {
+                return Ok(shared);
+            }
+            for batch in names.chunks(BATCH_NAMES) {
+                let ids: Vec<_> = batch.iter().map(|it| it.key(self.institution).as_id()).collect();
+                let stored = self.database.profiles(&ids).await?;
+                shared.extend(batch.iter().zip(ids).filter_map(|(new, id)| {
+                    let profile = stored.get(id)?;
+                    let display_name = profile.display_name.clone();
+                    Some(NewName {
+                        is_merchant: new.is_merchant,
+                        name: profile.name?,
+                        display_name,
+                    })
+                }));
+            }
+            Ok(shared)
+        })
     }
 
     async fn blank_line(&self, name: AccountName) -> anyhow::Result<()> {

@@ -7,6 +7,7 @@
 use std::fmt;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::Pin;
 use std::thread::JoinHandle;
 
 use thiserror::Error;
@@ -54,12 +55,20 @@ impl Supervisor {
         name: &str,
         body: impl FnOnce() -> Result<(), E> + Send + 'static,
     ) -> std::io::Result<JoinHandle<()>> {
+        self.start_thread(name, Box::new(|| body().map_err(|error| error.to_string())))
+    }
+
+    fn start_thread(
+        &self,
+        name: &str,
+        body: Box<dyn FnOnce() -> Result<(), String> + Send>,
+    ) -> std::io::Result<JoinHandle<()>> {
         let (supervisor, part) = (self.clone(), name.to_owned());
         std::thread::Builder::new().name(name.to_owned()).spawn(move || {
             // Sound: after a panic only the panic message is used.
             match catch_unwind(AssertUnwindSafe(body)) {
                 Ok(Ok(())) => {}
-                Ok(Err(error)) => supervisor.report(part, error.to_string()),
+                Ok(Err(error)) => supervisor.report(part, error),
                 Err(panic) => supervisor.report(part, panic_message(panic.as_ref())),
             }
         })
@@ -71,11 +80,19 @@ impl Supervisor {
         name: &str,
         body: impl Future<Output = Result<(), E>> + Send + 'static,
     ) -> tokio::task::JoinHandle<()> {
+        self.start_task(name, Box::pin(async { body.await.map_err(|error| error.to_string()) }))
+    }
+
+    fn start_task(
+        &self,
+        name: &str,
+        body: Pin<Box<dyn Future<Output = Result<(), String>> + Send>>,
+    ) -> tokio::task::JoinHandle<()> {
         let (supervisor, part) = (self.clone(), name.to_owned());
         tokio::spawn(async move {
             let guard = PanicGuard { supervisor: &supervisor, part: &part };
             if let Err(error) = body.await {
-                guard.supervisor.report(guard.part, error.to_string());
+                guard.supervisor.report(guard.part, error);
             }
         })
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tributary_decisions::sdk::headroom::OnNoHeadroom;
@@ -271,9 +272,16 @@ impl Client {
     }
 
     /// Reads from the leader of one chain, within the client's deadline.
-    pub(crate) async fn read(&self, chain: ChainId, query: Query) -> Result<Answer, AskError> {
-        let query = &query;
-        self.following(|client| async move { client.read_once(chain, query.clone()).await }).await
+    pub(crate) fn read(
+        &self,
+        chain: ChainId,
+        query: Query,
+    ) -> BoxFuture<'_, Result<Answer, AskError>> {
+        Box::pin(async move {
+            let query = &query;
+            self.following(|client| async move { client.read_once(chain, query.clone()).await })
+                .await
+        })
     }
 
     /// Like [`Client::read`], without following slots.
@@ -282,30 +290,32 @@ impl Client {
     }
 
     /// Like [`Client::read_once`], for a caller that follows an account to its other id.
-    pub(crate) async fn read_unless_placed(
+    pub(crate) fn read_unless_placed(
         &self,
         chain: ChainId,
         query: Query,
-    ) -> Result<Result<Answer, PlacedAt>, AskError> {
-        let (deadline, shape) = (Instant::now() + self.deadline, self.known_shape());
-        // Older routers know only the first form, and may run until slots move.
-        let request = match shape.has_moves {
-            false => RouterRequest::Query { chain, query },
-            true => {
-                RouterRequest::QueryOfChains { chain, chains: shape.chains.len() as u64, query }
+    ) -> BoxFuture<'_, Result<Result<Answer, PlacedAt>, AskError>> {
+        Box::pin(async move {
+            let (deadline, shape) = (Instant::now() + self.deadline, self.known_shape());
+            // Older routers know only the first form, and may run until slots move.
+            let request = match shape.has_moves {
+                false => RouterRequest::Query { chain, query },
+                true => {
+                    RouterRequest::QueryOfChains { chain, chains: shape.chains.len() as u64, query }
+                }
+            };
+            let reply = self.shared.routers.ask_until_answered(&request, deadline).await;
+            if let (Err(AskError::Moved(_)), Some(pinned)) = (&reply, &self.pinned) {
+                pinned.is_outdated.store(true, Ordering::Relaxed);
             }
-        };
-        let reply = self.shared.routers.ask_until_answered(&request, deadline).await;
-        if let (Err(AskError::Moved(_)), Some(pinned)) = (&reply, &self.pinned) {
-            pinned.is_outdated.store(true, Ordering::Relaxed);
-        }
-        match reply? {
-            RouterReply::Answer(answer) if answer.chain == chain => Ok(Ok(*answer)),
-            RouterReply::Error(RouterError::RefusedFor(RefusalCause::Placed(id))) => {
-                Ok(Err(PlacedAt(id)))
+            match reply? {
+                RouterReply::Answer(answer) if answer.chain == chain => Ok(Ok(*answer)),
+                RouterReply::Error(RouterError::RefusedFor(RefusalCause::Placed(id))) => {
+                    Ok(Err(PlacedAt(id)))
+                }
+                _ => Err(AskError::OtherAnswer { asked: "a chain" }),
             }
-            _ => Err(AskError::OtherAnswer { asked: "a chain" }),
-        }
+        })
     }
 
     pub(crate) fn known_epochs(&self) -> &KnownEpochs {

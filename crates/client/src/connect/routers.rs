@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -178,31 +179,33 @@ impl Routers {
 
     /// Sends an encoded [`RouterRequest`] once, to the router in use. If the attempt fails, or an
     /// outcome is unknown, the client uses the next router from then on.
-    pub(crate) async fn ask(&self, request: Bytes, deadline: Instant) -> Attempt {
-        let (used, router) = self.in_use();
-        let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
-        let reply = timeout_at(limit, router.age.request(&router.link, request)).await;
-        let attempt = match reply {
-            Ok(Ok(bytes)) => match decode(&bytes) {
-                Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
-                Ok(reply) => Attempt::Reply(reply),
-                Err(error) => Attempt::Lost(error.to_string()),
-            },
-            Ok(Err(RequestError::Refused(reason))) => {
-                return Attempt::Reply(RouterReply::Error(RouterError::Refused(reason)));
-            }
-            Ok(Err(error)) if error.was_sent() => Attempt::Lost(error.to_string()),
-            Ok(Err(error)) => {
-                Attempt::NotSent(router.obstacle().unwrap_or_else(|| error.to_string()))
-            }
-            Err(_) => {
-                Attempt::Lost(router.obstacle().unwrap_or_else(|| "no answer in time".into()))
-            }
-        };
-        let next = used.wrapping_add(1);
-        // This fails if a concurrent attempt has already changed the router.
-        _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
-        attempt
+    pub(crate) fn ask(&self, request: Bytes, deadline: Instant) -> BoxFuture<'_, Attempt> {
+        Box::pin(async move {
+            let (used, router) = self.in_use();
+            let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
+            let reply = timeout_at(limit, router.age.request(&router.link, request)).await;
+            let attempt = match reply {
+                Ok(Ok(bytes)) => match decode(&bytes) {
+                    Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
+                    Ok(reply) => Attempt::Reply(reply),
+                    Err(error) => Attempt::Lost(error.to_string()),
+                },
+                Ok(Err(RequestError::Refused(reason))) => {
+                    return Attempt::Reply(RouterReply::Error(RouterError::Refused(reason)));
+                }
+                Ok(Err(error)) if error.was_sent() => Attempt::Lost(error.to_string()),
+                Ok(Err(error)) => {
+                    Attempt::NotSent(router.obstacle().unwrap_or_else(|| error.to_string()))
+                }
+                Err(_) => {
+                    Attempt::Lost(router.obstacle().unwrap_or_else(|| "no answer in time".into()))
+                }
+            };
+            let next = used.wrapping_add(1);
+            // This fails if a concurrent attempt has already changed the router.
+            _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
+            attempt
+        })
     }
 
     /// Whether the router in use is known to be from before version 8 of the rules.
@@ -215,48 +218,52 @@ impl Routers {
 
     /// Repeats a request until a router answers it. Only for requests that change nothing. The one
     /// error that counts as an answer is [`RefusalCause::Placed`].
-    pub(crate) async fn ask_until_answered(
-        &self,
-        request: &RouterRequest,
+    pub(crate) fn ask_until_answered<'a>(
+        &'a self,
+        request: &'a RouterRequest,
         deadline: Instant,
-    ) -> Result<RouterReply, AskError> {
-        let (begin, request) = (Instant::now(), Bytes::from(encode(request)));
-        let mut backoff = Backoff::new();
-        loop {
-            let (last, hint_ms) = match self.ask(request.clone(), deadline).await {
-                Attempt::Reply(RouterReply::Error(error)) => match released::router_error(error) {
-                    error @ RouterError::Overloaded { retry_after_ms } => {
-                        (error.to_string(), retry_after_ms)
+    ) -> BoxFuture<'a, Result<RouterReply, AskError>> {
+        Box::pin(async move {
+            let (begin, request) = (Instant::now(), Bytes::from(encode(request)));
+            let mut backoff = Backoff::new();
+            loop {
+                let (last, hint_ms) = match self.ask(request.clone(), deadline).await {
+                    Attempt::Reply(RouterReply::Error(error)) => {
+                        match released::router_error(error) {
+                            error @ RouterError::Overloaded { retry_after_ms } => {
+                                (error.to_string(), retry_after_ms)
+                            }
+                            RouterError::OutcomeUnknown(reason) => (reason, 0),
+                            error @ RouterError::NotFinal(_) => (error.to_string(), 0),
+                            RouterError::RefusedFor(RefusalCause::Denied(reason)) => {
+                                return Err(AskError::Denied(reason));
+                            }
+                            RouterError::RefusedFor(cause @ RefusalCause::Outdated(_)) => {
+                                return Err(AskError::Moved(cause.to_string()));
+                            }
+                            error @ RouterError::RefusedFor(RefusalCause::Placed(_)) => {
+                                return Ok(RouterReply::Error(error));
+                            }
+                            error @ (RouterError::Malformed { .. } | RouterError::Refused(_)) => {
+                                return Err(AskError::Refused(error.to_string()));
+                            }
+                        }
                     }
-                    RouterError::OutcomeUnknown(reason) => (reason, 0),
-                    error @ RouterError::NotFinal(_) => (error.to_string(), 0),
-                    RouterError::RefusedFor(RefusalCause::Denied(reason)) => {
-                        return Err(AskError::Denied(reason));
-                    }
-                    RouterError::RefusedFor(cause @ RefusalCause::Outdated(_)) => {
-                        return Err(AskError::Moved(cause.to_string()));
-                    }
-                    error @ RouterError::RefusedFor(RefusalCause::Placed(_)) => {
-                        return Ok(RouterReply::Error(error));
-                    }
-                    error @ (RouterError::Malformed { .. } | RouterError::Refused(_)) => {
-                        return Err(AskError::Refused(error.to_string()));
-                    }
-                },
-                Attempt::Reply(reply) => return Ok(reply),
-                Attempt::NotSent(reason) | Attempt::Lost(reason) => (reason, 0),
-            };
-            let revoked: Option<Vec<_>> =
-                self.known().all.iter().map(|it| it.link.revoked()).collect();
-            if let Some(reason) = revoked.and_then(|mut reasons| reasons.pop()) {
-                return Err(AskError::Denied(reason));
+                    Attempt::Reply(reply) => return Ok(reply),
+                    Attempt::NotSent(reason) | Attempt::Lost(reason) => (reason, 0),
+                };
+                let revoked: Option<Vec<_>> =
+                    self.known().all.iter().map(|it| it.link.revoked()).collect();
+                if let Some(reason) = revoked.and_then(|mut reasons| reasons.pop()) {
+                    return Err(AskError::Denied(reason));
+                }
+                backoff.wait(hint_ms, deadline).await;
+                if Instant::now() >= deadline {
+                    let waited_ms = millis(begin.elapsed());
+                    return Err(AskError::Unreachable { waited_ms, last });
+                }
             }
-            backoff.wait(hint_ms, deadline).await;
-            if Instant::now() >= deadline {
-                let waited_ms = millis(begin.elapsed());
-                return Err(AskError::Unreachable { waited_ms, last });
-            }
-        }
+        })
     }
 }
 

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use tributary_ledger::shape::ChainStatus;
 use tributary_ledger::{Genesis, ShapeProof};
@@ -68,7 +69,7 @@ impl Client {
             let Some(used) = outdated.filter(|_| Instant::now() < deadline) else { return result };
             let has_newer = || self.known_shape().height() > used.shape.height();
             if !has_newer() {
-                match Box::pin(self.learn_newer_shape(&used.shape)).await {
+                match self.learn_newer_shape(&used.shape).await {
                     // The router is too old. The first error says why that matters.
                     Err(AskError::Refused(_)) => return result,
                     learnt => learnt?,
@@ -83,21 +84,26 @@ impl Client {
     /// Fetches the proved shape. A new client need not wait for the HF chain: the route table that
     /// the router proved names every chain that has slots. If that leaves one out, the chains refuse
     /// the next attempt too.
-    async fn learn_newer_shape(&self, outdated: &KnownShape) -> Result<(), AskError> {
-        if outdated.has_moves {
-            return self.admin().prove_shape().await.map(drop);
-        }
-        match self.with_deadline(self.hf_wait()).admin().prove_shape().await {
-            Err(AskError::Unreachable { .. }) => {}
-            fetched => return fetched.map(drop),
-        }
-        self.latest_shape().send_modify(|known| {
-            let KnownShape { chains, routes, .. } = Arc::make_mut(known);
-            chains.extend(routes.user_chains());
-            chains.sort_unstable();
-            chains.dedup();
-        });
-        Ok(())
+    fn learn_newer_shape<'a>(
+        &'a self,
+        outdated: &'a KnownShape,
+    ) -> BoxFuture<'a, Result<(), AskError>> {
+        Box::pin(async move {
+            if outdated.has_moves {
+                return self.admin().prove_shape().await.map(drop);
+            }
+            match self.with_deadline(self.hf_wait()).admin().prove_shape().await {
+                Err(AskError::Unreachable { .. }) => {}
+                fetched => return fetched.map(drop),
+            }
+            self.latest_shape().send_modify(|known| {
+                let KnownShape { chains, routes, .. } = Arc::make_mut(known);
+                chains.extend(routes.user_chains());
+                chains.sort_unstable();
+                chains.dedup();
+            });
+            Ok(())
+        })
     }
 
     /// For calls that concern every chain, also one that has no slots yet.

@@ -1,6 +1,6 @@
 //! Checks receipts against the genesis, for a client that does not take its router's word.
 
-use futures_util::future::{join_all, try_join};
+use futures_util::future::{BoxFuture, join_all, try_join};
 use tokio::time::{Instant, timeout_at};
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::{Subject, are_in_block};
@@ -72,27 +72,29 @@ impl Client {
         within(deadline, check).await.map(|()| done).map_err(unknown)
     }
 
-    async fn check_range(
-        &self,
-        subjects: &[Subject<'_>],
-        range: &[(usize, Outcome)],
-    ) -> Result<(), String> {
-        let Outcome { chain, position: first, .. } = range[0].1;
-        let count = u32::try_from(range.len()).unwrap_or(u32::MAX);
-        let query = Query::ReceiptPath { first, count };
-        let path = self.read_as(chain, query, "a path of receipts", |value| match value {
-            AnswerValue::ReceiptPath(path) => Some(path),
-            _ => None,
-        });
-        let block = self.admin().prove_block(chain, first.height());
-        let (path, block) = try_join(path, block).await.map_err(|it| it.to_string())?;
-        let block = block.ok_or("the chain has no such block")?;
-        block.verify(self.genesis()).map_err(|it| it.to_string())?;
-        let outcomes = range.iter().map(|(index, it)| (subjects[*index], &it.receipt));
-        match are_in_block(&block.header, &path.value, first.index(), outcomes) {
-            true => Ok(()),
-            false => Err(format!("block {} of chain {chain} does not have it", first.height())),
-        }
+    fn check_range<'a>(
+        &'a self,
+        subjects: &'a [Subject<'a>],
+        range: &'a [(usize, Outcome)],
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let Outcome { chain, position: first, .. } = range[0].1;
+            let count = u32::try_from(range.len()).unwrap_or(u32::MAX);
+            let query = Query::ReceiptPath { first, count };
+            let path = self.read_as(chain, query, "a path of receipts", |value| match value {
+                AnswerValue::ReceiptPath(path) => Some(path),
+                _ => None,
+            });
+            let block = self.admin().prove_block(chain, first.height());
+            let (path, block) = try_join(path, block).await.map_err(|it| it.to_string())?;
+            let block = block.ok_or("the chain has no such block")?;
+            block.verify(self.genesis()).map_err(|it| it.to_string())?;
+            let outcomes = range.iter().map(|(index, it)| (subjects[*index], &it.receipt));
+            match are_in_block(&block.header, &path.value, first.index(), outcomes) {
+                true => Ok(()),
+                false => Err(format!("block {} of chain {chain} does not have it", first.height())),
+            }
+        })
     }
 }
 

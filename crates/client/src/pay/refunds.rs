@@ -1,5 +1,6 @@
 //! Refunds that name their payment. The chain makes sure that they never exceed it.
 
+use futures_util::future::BoxFuture;
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_ledger::{refund_account, refund_time};
 use tributary_routing::routing_account;
@@ -126,13 +127,15 @@ impl Client {
             && self.access().covers(payment.credit)
     }
 
-    async fn proved_payment(
+    fn proved_payment(
         &self,
         chain: ChainId,
         id: PaymentId,
-    ) -> Result<ProvedPayment, AskError> {
-        let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
-        proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })
+    ) -> BoxFuture<'_, Result<ProvedPayment, AskError>> {
+        Box::pin(async move {
+            let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
+            proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })
+        })
     }
 
     /// The other legs of a payment's split, as far as the certificate may read them. A refund gives

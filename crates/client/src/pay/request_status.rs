@@ -1,5 +1,6 @@
 //! What became of a [`Request`]: found by its key or its id, and compared with its content.
 
+use futures_util::future::BoxFuture;
 use tributary_chain::terms::Purpose;
 use tributary_decisions::sdk::verdict::{
     ChainAnswer, LocatedOutcome, PaymentReport, Verdict, is_refused_unchecked,
@@ -39,54 +40,59 @@ impl Client {
         }
     }
 
-    pub(super) async fn status_with_terms(
-        &self,
-        request: &Request,
-    ) -> Result<PaymentReport, AskError> {
-        self.following(|client| async move {
-            let (payment, sent) = (request.payment(), request.sent());
+    pub(super) fn status_with_terms<'a>(
+        &'a self,
+        request: &'a Request,
+    ) -> BoxFuture<'a, Result<PaymentReport, AskError>> {
+        Box::pin(async move {
+            self.following(|client| async move {
+                let (payment, sent) = (request.payment(), request.sent());
 
-            // The id comes first: the key is then read no earlier than the time that ends the id.
-            let answer = client.closest_outcome(payment).await?;
-            let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
-            // A stranger's refused copy uses up neither the key, nor the id on the payer's chain.
-            let home = client.chain_of(routing_account(payment.debit, payment.credit));
-            let can_execute =
-                answer.time <= until && (request.terms().key.is_some() || answer.chain != home);
-            let own =
-                answer.found.filter(|it| !(can_execute && is_refused_unchecked(it.receipt.code)));
-            let mut candidates = vec![(payment.id, answer.chain, own)];
-            if let Some(key) = request.terms().key
-                && let Some(kept) = client.kept_key(Key(key), sent.debit, sent.credit).await?
-            {
-                let first = client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
-                candidates.insert(0, (kept.id, first.chain, first.found));
-            }
-            // The own id counts too: another payment may have taken the key after it expired.
-            for &(id, chain, ref found) in &candidates {
-                if let Some(found) = found
-                    && client.is_outcome_of(chain, found, &request.clone().with_id(id)).await?
+                // The id comes first: the key is then read no earlier than the time that ends the id.
+                let answer = client.closest_outcome(payment).await?;
+                let until =
+                    payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
+                // A stranger's refused copy uses up neither the key, nor the id on the payer's chain.
+                let home = client.chain_of(routing_account(payment.debit, payment.credit));
+                let can_execute =
+                    answer.time <= until && (request.terms().key.is_some() || answer.chain != home);
+                let own = answer
+                    .found
+                    .filter(|it| !(can_execute && is_refused_unchecked(it.receipt.code)));
+                let mut candidates = vec![(payment.id, answer.chain, own)];
+                if let Some(key) = request.terms().key
+                    && let Some(kept) = client.kept_key(Key(key), sent.debit, sent.credit).await?
                 {
-                    let at = LocatedOutcome::new(chain, found);
-                    let verdict = match found.receipt.code.class() {
-                        Committed | Held | Voided => Verdict::Committed(at),
-                        Pending => Verdict::Pending(at),
-                        Refused | Expired | NotAccepted(_) => Verdict::Refused(at),
-                    };
-                    return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
+                    let first =
+                        client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
+                    candidates.insert(0, (kept.id, first.chain, first.found));
                 }
-            }
-            let (_, chain, found) = candidates.swap_remove(0);
-            // A repetition under another id can have used the key in a block that an observer lacks.
-            let may_lack_key = client.observer().is_some() && request.terms().key.is_some();
-            let verdict = match answer.time > until && !may_lack_key {
-                true => Verdict::NeverExecuted,
-                false => Verdict::NotSeen { until, chains: vec![chain] },
-            };
-            let others = found.and_then(|found| found.payment).into_iter().collect();
-            Ok(PaymentReport::new(payment.id, None, verdict, others))
+                // The own id counts too: another payment may have taken the key after it expired.
+                for &(id, chain, ref found) in &candidates {
+                    if let Some(found) = found
+                        && client.is_outcome_of(chain, found, &request.clone().with_id(id)).await?
+                    {
+                        let at = LocatedOutcome::new(chain, found);
+                        let verdict = match found.receipt.code.class() {
+                            Committed | Held | Voided => Verdict::Committed(at),
+                            Pending => Verdict::Pending(at),
+                            Refused | Expired | NotAccepted(_) => Verdict::Refused(at),
+                        };
+                        return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
+                    }
+                }
+                let (_, chain, found) = candidates.swap_remove(0);
+                // A repetition under another id can have used the key in a block that an observer lacks.
+                let may_lack_key = client.observer().is_some() && request.terms().key.is_some();
+                let verdict = match answer.time > until && !may_lack_key {
+                    true => Verdict::NeverExecuted,
+                    false => Verdict::NotSeen { until, chains: vec![chain] },
+                };
+                let others = found.and_then(|found| found.payment).into_iter().collect();
+                Ok(PaymentReport::new(payment.id, None, verdict, others))
+            })
+            .await
         })
-        .await
     }
 
     /// Asks every chain that may have executed the payment. The time is the earliest of them.

@@ -1,5 +1,6 @@
 //! Reads accounts and merchants.
 
+use futures_util::future::BoxFuture;
 use tributary_ledger::proof::ProvedLeaf;
 use tributary_ledger::{AccountView, MerchantView, ProxyView};
 use tributary_types::{AccountId, ChainId};
@@ -32,27 +33,29 @@ impl Client {
         self.account_unless_placed(account).await?.map_err(AskError::from)
     }
 
-    pub(crate) async fn account_unless_placed(
+    pub(crate) fn account_unless_placed(
         &self,
         account: AccountId,
-    ) -> Result<Result<Option<AsOf<AccountView>>, PlacedAt>, AskError> {
-        let read = self.following(|client| async move {
-            client.read_unless_placed(client.chain_of(account), Query::Account(account)).await
-        });
-        match read.await? {
-            Ok(Answer { value: AnswerValue::Account(Some(_)), .. }) if self.checks_proofs => {
-                let view = self.verified_row(account, |row| match row {
-                    ProvedLeaf::Account(row) => Some(row.view()),
-                    _ => None,
-                });
-                view.await.map(Ok)
+    ) -> BoxFuture<'_, Result<Result<Option<AsOf<AccountView>>, PlacedAt>, AskError>> {
+        Box::pin(async move {
+            let read = self.following(|client| async move {
+                client.read_unless_placed(client.chain_of(account), Query::Account(account)).await
+            });
+            match read.await? {
+                Ok(Answer { value: AnswerValue::Account(Some(_)), .. }) if self.checks_proofs => {
+                    let view = self.verified_row(account, |row| match row {
+                        ProvedLeaf::Account(row) => Some(row.view()),
+                        _ => None,
+                    });
+                    view.await.map(Ok)
+                }
+                Ok(Answer { chain, height, time, value: AnswerValue::Account(value) }) => {
+                    Ok(Ok(AsOf { chain, height, time, value }.transpose()))
+                }
+                Ok(_) => Err(AskError::OtherAnswer { asked: "an account" }),
+                Err(placed) => Ok(Err(placed)),
             }
-            Ok(Answer { chain, height, time, value: AnswerValue::Account(value) }) => {
-                Ok(Ok(AsOf { chain, height, time, value }.transpose()))
-            }
-            Ok(_) => Err(AskError::OtherAnswer { asked: "an account" }),
-            Err(placed) => Ok(Err(placed)),
-        }
+        })
     }
 
     /// A merchant as the HF chain knows it; `None` if it does not exist.

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use tributary_chain::epoch::Epochs;
 use tributary_ledger::EpochsView;
@@ -77,22 +78,25 @@ impl Client {
         Err(self.unanswered("the cluster is being restored".to_owned()))
     }
 
-    async fn epochs_view(&self, chain: ChainId) -> Result<EpochsView, AskError> {
-        let (deadline, mut backoff) = (Instant::now() + self.deadline(), Backoff::new());
-        loop {
-            let answer = self.read_as(chain, Query::Epochs, "the epochs", |value| match value {
-                AnswerValue::Epochs(view) => Some(*view),
-                _ => None,
-            });
-            let view = answer.await?.value;
-            if view.epochs.awaited.is_none() {
-                return Ok(view);
+    fn epochs_view(&self, chain: ChainId) -> BoxFuture<'_, Result<EpochsView, AskError>> {
+        Box::pin(async move {
+            let (deadline, mut backoff) = (Instant::now() + self.deadline(), Backoff::new());
+            loop {
+                let answer =
+                    self.read_as(chain, Query::Epochs, "the epochs", |value| match value {
+                        AnswerValue::Epochs(view) => Some(*view),
+                        _ => None,
+                    });
+                let view = answer.await?.value;
+                if view.epochs.awaited.is_none() {
+                    return Ok(view);
+                }
+                if Instant::now() >= deadline {
+                    return Err(self.unanswered(format!("chain {chain} waits for its epoch")));
+                }
+                backoff.wait(0, deadline).await;
             }
-            if Instant::now() >= deadline {
-                return Err(self.unanswered(format!("chain {chain} waits for its epoch")));
-            }
-            backoff.wait(0, deadline).await;
-        }
+        })
     }
 
     fn unanswered(&self, last: String) -> AskError {

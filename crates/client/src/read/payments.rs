@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tributary_decisions::rights::needs_no_right;
@@ -81,33 +82,35 @@ impl Client {
         self.judge(payment.id, Wanted::Exactly(payment), HfChain::for_payments_of(routing)).await
     }
 
-    async fn judge(
-        &self,
+    fn judge<'a>(
+        &'a self,
         id: PaymentId,
-        wanted: Wanted<'_>,
+        wanted: Wanted<'a>,
         hf_chain: HfChain,
-    ) -> Result<PaymentReport, AskError> {
-        self.following(|client| async move {
-            let answers = client.outcomes_on_all_chains(id, hf_chain).await?;
-            // A withheld outcome is never that of a payment which this client may read.
-            let is_own = match wanted {
-                Wanted::Any => false,
-                Wanted::Of(account) => client.access().covers(account),
-                Wanted::Exactly(it) => {
-                    client.access().covers(it.debit) || client.access().covers(it.credit)
+    ) -> BoxFuture<'a, Result<PaymentReport, AskError>> {
+        Box::pin(async move {
+            self.following(|client| async move {
+                let answers = client.outcomes_on_all_chains(id, hf_chain).await?;
+                // A withheld outcome is never that of a payment which this client may read.
+                let is_own = match wanted {
+                    Wanted::Any => false,
+                    Wanted::Of(account) => client.access().covers(account),
+                    Wanted::Exactly(it) => {
+                        client.access().covers(it.debit) || client.access().covers(it.credit)
+                    }
+                };
+                let may_be_withheld =
+                    answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
+                let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
+                answers.sort_by_key(|answer| answer.chain);
+                let report = client.report_of(id, wanted, answers);
+                if may_be_withheld && report.verdict.outcome().is_none() {
+                    return Err(withheld(id));
                 }
-            };
-            let may_be_withheld =
-                answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
-            let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
-            answers.sort_by_key(|answer| answer.chain);
-            let report = client.report_of(id, wanted, answers);
-            if may_be_withheld && report.verdict.outcome().is_none() {
-                return Err(withheld(id));
-            }
-            Ok(report)
+                Ok(report)
+            })
+            .await
         })
-        .await
     }
 
     fn report_of(

@@ -4,6 +4,7 @@
 
 use std::sync::OnceLock;
 
+use futures_util::future::BoxFuture;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
@@ -127,11 +128,13 @@ impl Client {
         Err(AskError::OtherAnswer { asked })
     }
 
-    async fn assets_on(&self, chain: ChainId) -> Result<Vec<AssetEntry>, AskError> {
-        let answer = self.read_as(chain, Query::Assets, "assets", |value| match value {
-            AnswerValue::Assets(assets) => Some(assets),
-            _ => None,
-        });
-        Ok(answer.await?.value)
+    fn assets_on(&self, chain: ChainId) -> BoxFuture<'_, Result<Vec<AssetEntry>, AskError>> {
+        Box::pin(async move {
+            let answer = self.read_as(chain, Query::Assets, "assets", |value| match value {
+                AnswerValue::Assets(assets) => Some(assets),
+                _ => None,
+            });
+            Ok(answer.await?.value)
+        })
     }
 }

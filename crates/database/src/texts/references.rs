@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::BoxFuture;
 use tributary_types::{AccountClass, AccountId, Reference, TimeMs};
 
 use super::{LOCK, STATEMENT_ROWS_MAX, Subject, Texts, among};
@@ -85,47 +86,59 @@ impl ReferenceKey {
 
 impl Database {
     /// It changes no text that is stored or erased.
-    pub async fn store_references(&self, mut all: Vec<ReferenceText>) -> Result<()> {
-        // In this order a transaction touches the fewest pages.
-        all.sort_by_key(|it| it.key);
-        for some in all.chunks(TRANSACTION_ROWS_MAX) {
-            let mut transaction = self.begin().await?;
-            transaction.lock(LOCK).await?;
-            self.insert_references(&mut transaction, some).await?;
-            transaction.commit().await?;
-        }
-        Ok(())
+    pub async fn store_references(&self, all: Vec<ReferenceText>) -> Result<()> {
+        self.sort_and_store(all).await
     }
 
-    pub(super) async fn read_references(&self, of: &[Subject], texts: &mut [Texts]) -> Result<()> {
-        let keys: BTreeSet<_> =
-            of.iter().map(Subject::reference_key).filter(ReferenceKey::may_have_text).collect();
-        if keys.is_empty() {
-            return Ok(());
-        }
-        let query = sql!("SELECT account, reference, other, original FROM (VALUES")
-            .and_list(
-                keys.iter()
-                    .map(|it| sql!("(?, ?, ?)", it.account, Reference(it.reference), it.other)),
-            )
-            .and(sql!(
-                ") AS wanted CROSS JOIN reference_texts \
-                 WHERE account = column1 AND reference = column2 AND other = column3"
-            ));
-        let mut found = BTreeMap::new();
-        for row in self.rows(query).await? {
-            found.insert(ReferenceKey::read(&row)?, row.optional::<Vec<u8>>(3)?);
-        }
-        for (subject, texts) in of.iter().zip(texts) {
-            match found.get(&subject.reference_key()) {
-                Some(Some(text)) => {
-                    texts.reference_text = Some(String::from_utf8_lossy(text).into())
-                }
-                Some(None) => texts.is_erased = texts.reference_text.is_none(),
-                None => {}
+    fn sort_and_store(&self, mut all: Vec<ReferenceText>) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            // In this order a transaction touches the fewest pages.
+            all.sort_by_key(|it| it.key);
+            for some in all.chunks(TRANSACTION_ROWS_MAX) {
+                let mut transaction = self.begin().await?;
+                transaction.lock(LOCK).await?;
+                self.insert_references(&mut transaction, some).await?;
+                transaction.commit().await?;
             }
-        }
-        Ok(())
+            Ok(())
+        })
+    }
+
+    pub(super) fn read_references<'a>(
+        &'a self,
+        of: &'a [Subject],
+        texts: &'a mut [Texts],
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let keys: BTreeSet<_> =
+                of.iter().map(Subject::reference_key).filter(ReferenceKey::may_have_text).collect();
+            if keys.is_empty() {
+                return Ok(());
+            }
+            let query = sql!("SELECT account, reference, other, original FROM (VALUES")
+                .and_list(
+                    keys.iter()
+                        .map(|it| sql!("(?, ?, ?)", it.account, Reference(it.reference), it.other)),
+                )
+                .and(sql!(
+                    ") AS wanted CROSS JOIN reference_texts \
+                 WHERE account = column1 AND reference = column2 AND other = column3"
+                ));
+            let mut found = BTreeMap::new();
+            for row in self.rows(query).await? {
+                found.insert(ReferenceKey::read(&row)?, row.optional::<Vec<u8>>(3)?);
+            }
+            for (subject, texts) in of.iter().zip(texts) {
+                match found.get(&subject.reference_key()) {
+                    Some(Some(text)) => {
+                        texts.reference_text = Some(String::from_utf8_lossy(text).into())
+                    }
+                    Some(None) => texts.is_erased = texts.reference_text.is_none(),
+                    None => {}
+                }
+            }
+            Ok(())
+        })
     }
 
     pub(super) async fn insert_references(

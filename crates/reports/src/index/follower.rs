@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use tributary_client::{
     AskError, Client, EventCursor, EventFilter, LostCursor, TimeMs, wall_clock,
 };
@@ -80,21 +80,24 @@ impl Follower {
         }
     }
 
-    async fn try_step(&mut self) -> Result<Step, IndexError> {
-        match self.task.take() {
-            None => self.task = self.next_task().await?,
-            Some(Task::Rewind(mut lost)) => {
-                let has_more = self.database.rewind_index(&mut self.progress, &mut lost).await?;
-                self.task = has_more.then_some(Task::Rewind(lost));
+    fn try_step(&mut self) -> BoxFuture<'_, Result<Step, IndexError>> {
+        Box::pin(async move {
+            match self.task.take() {
+                None => self.task = self.next_task().await?,
+                Some(Task::Rewind(mut lost)) => {
+                    let has_more =
+                        self.database.rewind_index(&mut self.progress, &mut lost).await?;
+                    self.task = has_more.then_some(Task::Rewind(lost));
+                }
+                Some(Task::Follow(mut reader)) => {
+                    let step = self.follow(&mut reader).await?;
+                    self.trim().await?;
+                    self.task = Some(Task::Follow(reader));
+                    return Ok(step);
+                }
             }
-            Some(Task::Follow(mut reader)) => {
-                let step = self.follow(&mut reader).await?;
-                self.trim().await?;
-                self.task = Some(Task::Follow(reader));
-                return Ok(step);
-            }
-        }
-        Ok(Step::default())
+            Ok(Step::default())
+        })
     }
 
     async fn next_task(&mut self) -> Result<Option<Task>, IndexError> {
