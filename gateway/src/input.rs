@@ -131,23 +131,30 @@ impl JsonBody {
 
     /// Tracking the field takes time, so only a second pass over a wrong body does it.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
-        let parsed = match str::from_utf8(&self.0) {
-            // This checks no string by itself.
-            Ok(text) => serde_json::from_str(text),
-            Err(_) => serde_json::from_slice(&self.0),
-        };
-        parsed.map_err(|error| {
-            let mut again = serde_json::Deserializer::from_slice(&self.0);
-            let tracked = serde_path_to_error::deserialize::<_, T>(&mut again).err();
-            let mut message = error.to_string();
-            // For a choice of texts, the parser reports a value of any other type as a missing one.
-            if let Some(place) = message.strip_prefix("expected value")
-                && serde_json::from_slice::<IgnoredAny>(&self.0).is_ok()
-            {
-                message = format!("expected a string{place}");
-            }
-            invalid(&message, tracked.as_ref().map(serde_path_to_error::Error::path))
-        })
+        // The fast parser neither checks each string for UTF-8, nor tracks the field of an error.
+        if let Ok(Ok(parsed)) = str::from_utf8(&self.0).map(serde_json::from_str) {
+            return Ok(parsed);
+        }
+        let mut parser = serde_json::Deserializer::from_slice(&self.0);
+        let parsed = serde_path_to_error::deserialize(&mut parser)
+            .map_err(|error| self.malformed(error.inner(), Some(error.path())))?;
+        parser.end().map_err(|error| self.malformed(&error, None))?;
+        Ok(parsed)
+    }
+
+    fn malformed(
+        &self,
+        error: &serde_json::Error,
+        path: Option<&serde_path_to_error::Path>,
+    ) -> Problem {
+        let mut message = error.to_string();
+        // For a choice of texts, the parser reports a value of any other type as a missing one.
+        if let Some(place) = message.strip_prefix("expected value")
+            && serde_json::from_slice::<IgnoredAny>(&self.0).is_ok()
+        {
+            message = format!("expected a string{place}");
+        }
+        invalid(&message, path)
     }
 }
 
