@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 40] = [
+const LAYERS: [(&str, u8); 41] = [
     ("tributary-types", 0),
     ("tributary-files", 0),
     ("tributary-keys", 1),
@@ -31,6 +31,7 @@ const LAYERS: [(&str, u8); 40] = [
     ("tributary-testnet", 4),
     ("tributary-verifier", 4),
     ("tributary-warehouse", 5),
+    ("tributary-global-allocator", 5),
     ("tributary-host", 5),
     ("tributary-liar", 5),
     ("tributary-client", 5),
