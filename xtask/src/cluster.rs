@@ -29,9 +29,14 @@ pub struct Gateway {
 
 impl Cluster {
     pub fn up(tributary: &Path, folder: &Path) -> Result<Self> {
+        Self::up_with(tributary, folder, "--chains 2")
+    }
+
+    pub fn up_with(tributary: &Path, folder: &Path, options: &str) -> Result<Self> {
         let cluster =
             Self { tributary: tributary.into(), folder: folder.into(), services: Vec::new() };
-        let mut up = cluster.command(&[], "cluster up --chains 2 --replicas 1 --relays 1 --dir");
+        let mut up =
+            cluster.command(&[], &format!("cluster up {options} --replicas 1 --relays 1 --dir"));
         command::read(up.arg(folder))?;
         Ok(cluster)
     }
@@ -81,6 +86,25 @@ impl Cluster {
         Ok(())
     }
 
+    /// Starts a process of the stopped cluster without its supervisor, and returns its id.
+    pub fn start_process(&mut self, under: &[&str], role: &str, name: &str) -> Result<u32> {
+        let log = File::create(self.folder.join(format!("{name}.log")))?;
+        let mut run = self.command(under, &format!("run {role} --config"));
+        let process = run.arg(self.folder.join(name).join("config.toml")).stderr(log).spawn()?;
+        let pid = process.id();
+        self.services.push(process);
+        Ok(pid)
+    }
+
+    /// Kills all processes that were started without the supervisor.
+    pub fn kill_services(&mut self) {
+        for mut service in self.services.drain(..) {
+            if let Err(error) = service.kill().and_then(|()| service.wait()) {
+                eprintln!("cannot stop the process {}: {error}", service.id());
+            }
+        }
+    }
+
     pub fn command(&self, under: &[&str], words: &str) -> Command {
         let mut command = match under.split_first() {
             Some((runner, arguments)) => {
@@ -97,11 +121,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for service in &mut self.services {
-            if let Err(error) = service.kill().and_then(|()| service.wait()) {
-                eprintln!("cannot stop the process {}: {error}", service.id());
-            }
-        }
+        self.kill_services();
         if let Err(error) = command::read(&mut self.command(&[], "cluster down")) {
             eprintln!("cannot stop the cluster: {error:#}");
         }

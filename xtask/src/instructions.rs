@@ -4,18 +4,22 @@
 //! The example `execution` of `crates/ledger` and a real gateway do fixed work under callgrind, whose
 //! count does not depend on the load of the machine. It does depend on the processor: BLAKE3 chooses
 //! its instructions at run time, and valgrind may offer fewer than the processor has. The limit is
-//! therefore generous, and finds a lost factor, not a lost percent.
+//! therefore generous, and finds a lost factor, not a lost percent. The size of the program's code is
+//! stored too, because the time of a build follows it.
 
+mod callgrind;
 mod gateway;
+mod system;
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use toml::Table;
 
-use crate::command::target_dir;
+use crate::cluster::Cluster;
+use crate::command::{Scratch, target_dir};
 use crate::{command, needs, scripts};
 
 /// The stored figures, from the root of the checkout.
@@ -23,6 +27,8 @@ const STORED: &str = "xtask/instructions.toml";
 /// More than this above the stored figure is an error. More than this below it asks for a new
 /// figure.
 const PERCENT_MAX: f64 = 25.0;
+/// The same for the size of the program.
+const SIZE_PERCENT_MAX: f64 = 5.0;
 /// Callgrind counts only within this function of the example.
 const COUNTED: &str = "--toggle-collect=*counted*";
 
@@ -34,6 +40,9 @@ pub struct Options {
     /// Count the gateway of this `tributary`, such as an earlier one, instead of the built one
     #[arg(long)]
     program: Option<PathBuf>,
+    /// Compare with this `tributary` instead: payments in all processes, import, index, warehouse, restart
+    #[arg(long, value_name = "PROGRAM")]
+    against: Option<PathBuf>,
 }
 
 /// Counts every stored case.
@@ -45,7 +54,9 @@ pub fn run(options: &Options) -> Result<()> {
     if !options.built {
         scripts::build_programs(&["--example", "execution"])?;
     }
-    check(options)
+    let Some(other) = &options.against else { return check(options) };
+    let tributary = scripts::program_or_last_built(options.program.as_deref())?;
+    system::compare(&tributary, &std::path::absolute(other)?, &target_dir()?.join("instructions"))
 }
 
 /// Counts with the programs that are already built.
@@ -56,13 +67,19 @@ pub fn check(options: &Options) -> Result<()> {
     let mut found = count_part(&stored, "ledger", |case| count(&example, case))?;
 
     let tributary = scripts::program_or_last_built(options.program.as_deref())?;
-    let folder = env::temp_dir().join(format!("tributary-instructions-{}", std::process::id()));
-    fs::create_dir(&folder).with_context(|| format!("creating {}", folder.display()))?;
-    let of_gateway = gateway::Counted::start(&tributary, &folder)
-        .and_then(|mut gateway| count_part(&stored, "gateway", |case| gateway.count(case)));
-    fs::remove_dir_all(&folder).with_context(|| format!("removing {}", folder.display()))?;
-    found.extend(of_gateway?);
-    judge(&found)
+    let scratch = Scratch::new("instructions")?;
+    let mut cluster = Cluster::up(&tributary, &scratch.path().join("cluster"))?;
+    let mut gateway = gateway::Counted::start(&mut cluster, scratch.path())?;
+    found.extend(count_part(&stored, "gateway", |case| gateway.count(case))?);
+    let sizes = count_part(&stored, "bytes", |section| section_size(&tributary, section))?;
+    command::all([judge(&found, PERCENT_MAX), judge(&sizes, SIZE_PERCENT_MAX)])
+}
+
+fn section_size(program: &Path, section: &str) -> Result<u64> {
+    let table = command::read(command::program("size").arg("-A").arg(program))?;
+    let row = table.lines().find_map(|line| line.strip_prefix(&format!(".{section} ")));
+    let size = row.and_then(|row| row.split_whitespace().next()?.parse().ok());
+    size.with_context(|| format!("{} has no section .{section}", program.display()))
 }
 
 /// Each case of one table of the stored figures, with its count and its stored figure.
@@ -78,7 +95,7 @@ fn count_part(
         let stored = stored.as_integer().and_then(|stored| u64::try_from(stored).ok());
         let stored = stored.with_context(|| format!("{STORED}: {name} is not a number"))?;
         let count = count(case)?;
-        println!("{name:<18}{count:>14} instructions, {:+6.1} %", more_percent(count, stored));
+        println!("{name:<18}{count:>14} {:+6.1} %", more_percent(count, stored));
         found.push((name, count, stored));
     }
     Ok(found)
@@ -103,18 +120,18 @@ fn collected(text: &str) -> Option<u64> {
     line.1.trim().parse().ok().filter(|count| *count > 0)
 }
 
-fn judge(found: &[(String, u64, u64)]) -> Result<()> {
-    let mut slower = Vec::new();
+fn judge(found: &[(String, u64, u64)], percent_max: f64) -> Result<()> {
+    let mut grown = Vec::new();
     for (case, count, stored) in found {
         let more = more_percent(*count, *stored);
-        if more > PERCENT_MAX {
-            slower.push(format!("{case} takes {count}, stored are {stored}"));
-        } else if more < -PERCENT_MAX {
-            println!("{case} takes far fewer instructions: store {count} in {STORED}");
+        if more > percent_max {
+            grown.push(format!("{case} takes {count}, stored are {stored}"));
+        } else if more < -percent_max {
+            println!("{case} has shrunk: store {count} in {STORED}");
         }
     }
-    if !slower.is_empty() {
-        bail!("more than {PERCENT_MAX} % more instructions: {}", slower.join("; "));
+    if !grown.is_empty() {
+        bail!("more than {percent_max} % above {STORED}: {}", grown.join("; "));
     }
     Ok(())
 }
@@ -138,9 +155,9 @@ mod tests {
     #[test]
     fn only_many_more_instructions_fail() {
         let found = |count| [("a".to_owned(), count, 1_000)];
-        assert!(judge(&found(1_240)).is_ok());
-        assert!(judge(&found(500)).is_ok());
-        let error = judge(&found(1_300)).unwrap_err().to_string();
+        assert!(judge(&found(1_240), PERCENT_MAX).is_ok());
+        assert!(judge(&found(500), PERCENT_MAX).is_ok());
+        let error = judge(&found(1_300), PERCENT_MAX).unwrap_err().to_string();
         assert!(error.contains("a takes 1300, stored are 1000"), "{error}");
     }
 }

@@ -6,9 +6,10 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use serde_json::{Value, json};
 
+use super::callgrind::Callgrind;
 use crate::cluster::{Cluster, Gateway};
 use crate::command::{self, program};
 
@@ -23,23 +24,16 @@ const ROUNDS: u32 = 9;
 pub struct Counted {
     gateway: Gateway,
     folder: PathBuf,
-    /// How many counts callgrind has written.
-    dumps: u32,
-    _cluster: Cluster,
+    callgrind: Callgrind,
+    /// Numbers the rounds, so that each has new idempotency keys.
+    round: u32,
 }
 
 impl Counted {
-    /// `folder` must be empty.
-    pub fn start(tributary: &Path, folder: &Path) -> Result<Self> {
-        let mut cluster = Cluster::up(tributary, &folder.join("cluster"))?;
-        let counts = format!("--callgrind-out-file={}", folder.join("counts").display());
-        // The number of threads would otherwise depend on the machine.
-        let under = ["env", "TOKIO_WORKER_THREADS=1", "valgrind", "--tool=callgrind"];
-        let gateway = cluster.start_gateway(
-            &[&under[..], &[&counts, &pipes(folder)]].concat(),
-            &["--no-index", "--no-pages"],
-        )?;
-        let counted = Self { gateway, folder: folder.into(), dumps: 0, _cluster: cluster };
+    pub fn start(cluster: &mut Cluster, folder: &Path) -> Result<Self> {
+        let callgrind = Callgrind::new(folder, "gateway");
+        let gateway = cluster.start_gateway(&callgrind.runner(), &["--no-index", "--no-pages"])?;
+        let counted = Self { gateway, folder: folder.into(), callgrind, round: 0 };
         counted.post("customers", &[json!({"name": "ann", "currency": "GBP"})])?;
         counted.post("merchants", &[json!({"name": "shop", "currency": "GBP"})])?;
         let issue = json!({
@@ -53,31 +47,22 @@ impl Counted {
     }
 
     pub fn count(&mut self, case: &str) -> Result<u64> {
-        (0..ROUNDS).try_fold(u64::MAX, |lowest, _| Ok(lowest.min(self.count_once(case)?)))
+        (0..ROUNDS).try_fold(u64::MAX, |lowest, _| Ok(lowest.min(self.count_rounds(case, 1)?)))
     }
 
-    fn count_once(&mut self, case: &str) -> Result<u64> {
-        let name = &self.dumps.to_string();
-        let (bodies, expected) = match case {
-            "single" => (payments(name, SINGLE_PAYMENTS), SINGLE_PAYMENTS),
-            "batch" => (vec![payments(name, BATCH_PAYMENTS).into()], BATCH_PAYMENTS),
-            _ => bail!("the gateway has no case {case}"),
-        };
-        self.tell_callgrind("zero")?;
-        self.pay(&bodies, expected)?;
-        self.tell_callgrind("dump")?;
-        self.dumps += 1;
-        let path = self.folder.join(format!("counts.{}", self.dumps));
-        let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-        let total = text.lines().find_map(|line| line.strip_prefix("totals: ")?.parse().ok());
-        total.with_context(|| format!("{} has no total", path.display()))
-    }
-
-    fn tell_callgrind(&self, order: &str) -> Result<()> {
-        let mut vgdb = program("vgdb");
-        vgdb.arg(pipes(&self.folder)).arg(format!("--pid={}", self.gateway.pid)).arg(order);
-        ensure!(command::succeeds(&mut vgdb), "`{}` failed", command::line(&vgdb));
-        Ok(())
+    /// Counts several rounds of a case together.
+    pub fn count_rounds(&mut self, case: &str, rounds: u32) -> Result<u64> {
+        self.callgrind.take(self.gateway.pid)?;
+        for _ in 0..rounds {
+            self.round += 1;
+            let name = &self.round.to_string();
+            match case {
+                "single" => self.pay(&payments(name, SINGLE_PAYMENTS), SINGLE_PAYMENTS)?,
+                "batch" => self.pay(&[payments(name, BATCH_PAYMENTS).into()], BATCH_PAYMENTS)?,
+                _ => bail!("the gateway has no case {case}"),
+            }
+        }
+        self.callgrind.take(self.gateway.pid)
     }
 
     fn pay(&self, bodies: &[Value], expected: u32) -> Result<()> {
@@ -106,11 +91,6 @@ impl Counted {
         fs::write(&file, requests)?;
         command::read(program("curl").args(["-sS", "--fail-early", "--config"]).arg(file))
     }
-}
-
-/// Where callgrind and `vgdb` meet.
-fn pipes(folder: &Path) -> String {
-    format!("--vgdb-prefix={}", folder.join("vgdb").display())
 }
 
 fn payments(name: &str, count: u32) -> Vec<Value> {
