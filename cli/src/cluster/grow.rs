@@ -168,8 +168,8 @@ impl LocalCluster {
                     NodeRole::HfAggregator => format!("{}hf-{}", self.prefix, validator + 1),
                 },
                 role,
-                address: ports.next()?,
-                http: ports.next()?,
+                address: ports.next_beside(&before)?,
+                http: ports.next_beside(&before)?,
                 replicas: vec![ReplicaPlace { chain, validator }],
             });
         }
