@@ -1,7 +1,7 @@
 //! `rules`: shows the rules of every chain, upgrades them, and sets their limits.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
@@ -19,6 +19,9 @@ use crate::exit::{OutcomeUnknown, tell};
 use crate::output::{Extended, Format, Rows, cells, print};
 use crate::times::{parse_key_period, parse_period, period_text};
 
+/// How long an upgrade waits for replicas that do not answer.
+const REPLICAS_WAIT: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(100);
 const COLUMNS: &[&str] = &[
     "chain",
     "version",
@@ -80,6 +83,9 @@ pub async fn run(
     command: RulesCommand,
     format: Format,
 ) -> Result<()> {
+    if matches!(command, RulesCommand::Upgrade { .. }) {
+        wait_for_replicas(client).await;
+    }
     let given = match command {
         RulesCommand::Show => return show(client, root, &[], format).await,
         RulesCommand::Upgrade { dry_run: true } => {
@@ -114,6 +120,18 @@ pub async fn run(
         tell("Every chain has these rules already.");
     }
     show(client, root, &changed, format).await
+}
+
+/// A router connects to a replica a moment after both are ready. The caller checks again, and reports
+/// any obstacle that remains.
+async fn wait_for_replicas(client: &Client) {
+    let deadline = Instant::now() + REPLICAS_WAIT;
+    while let Err(RulesError::Unready(replicas)) = client.admin().check_rules_known().await
+        && replicas.iter().all(|it| it.knows.is_none())
+        && Instant::now() < deadline
+    {
+        tokio::time::sleep(POLL).await;
+    }
 }
 
 async fn dry_run(client: &Client, root: &Path) -> Result<()> {
