@@ -9,6 +9,8 @@ use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query};
 use crate::connect::client::{AsOf, Client, PlacedAt};
 use crate::errors::AskError;
 
+type AccountOrPlace = Result<Option<AsOf<AccountView>>, PlacedAt>;
+
 /// A merchant on all chains.
 ///
 /// A merchant has one proxy on each user chain, which takes its payments there. The HF chain has
@@ -36,7 +38,7 @@ impl Client {
     pub(crate) fn account_unless_placed(
         &self,
         account: AccountId,
-    ) -> BoxFuture<'_, Result<Result<Option<AsOf<AccountView>>, PlacedAt>, AskError>> {
+    ) -> BoxFuture<'_, Result<AccountOrPlace, AskError>> {
         Box::pin(async move {
             let read = self.following(|client| async move {
                 client.read_unless_placed(client.chain_of(account), Query::Account(account)).await
