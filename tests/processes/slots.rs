@@ -4,6 +4,7 @@
 //! Each test has its own thread, so it keeps its slots and ports until that thread ends.
 
 use std::cell::RefCell;
+use std::fs::File;
 use std::time::Duration;
 
 use toml::Value;
@@ -12,7 +13,7 @@ use tributary_testnet::{Reservation, reserve_cluster_ports};
 use crate::cluster::{eventually, wait_until};
 
 const CONFIG: &str = include_str!("../../.config/nextest.toml");
-/// A runner with many threads can make a test wait for all others.
+/// Longer than any test runs, with a first build of the programs.
 const SLOTS_WAIT: Duration = Duration::from_secs(3_600);
 
 thread_local! {
@@ -30,7 +31,10 @@ pub fn acquire() {
     }
     let (weight, limit) = weight_and_limit(test);
     let reserve = |name: &str| Reservation::try_new(name).expect("a UNIX socket");
-    // Only one test collects slots at a time, so light tests cannot starve a heavy one.
+    // The kernel grants a file lock in order of arrival, so no test starves.
+    let queue = std::env::current_exe().and_then(File::open).expect("the test binary");
+    queue.lock().expect("locked");
+    // Tests of another checkout have their own queue. Two that each held some slots could deadlock.
     let _turn = eventually("it is this test's turn", SLOTS_WAIT, || reserve("turn"));
     let mut slots = Vec::new();
     wait_until("other tests free their slots", SLOTS_WAIT, || {

@@ -45,7 +45,8 @@ impl Machines {
     }
 
     fn list(&mut self) -> String {
-        let said = self.on("alpha").says("sudo tributary machines list", 0, "");
+        // Stderr can warn of a router that is still starting.
+        let said = self.on("alpha").says("sudo tributary machines list 2> list.log", 0, "");
         said.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
@@ -56,7 +57,7 @@ impl Machines {
             "all follow",
             "tributary status > status.txt; ! grep 'topology of' status.txt",
         );
-        let listed = alpha.says("sudo tributary machines list --output json", 0, "");
+        let listed = alpha.says("sudo tributary machines list --output json 2> list.log", 0, "");
         let listed: Vec<serde_json::Value> = serde_json::from_str(&listed).expect("JSON");
         for node in
             listed.iter().filter(|it| it["role"] == "shard-node" || it["role"] == "hf-aggregator")
