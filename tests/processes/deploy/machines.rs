@@ -14,9 +14,10 @@ pub const PAGE: &str = "deploy/MACHINES.md";
 pub const PROCEDURE_COMMANDS_MAX: usize = 5;
 const LATER: [&str; 4] = ["delta", "echo", "golf", "hotel"];
 /// Loads follow each other until the file `enough` is there. Each fails if one of its payments is not
-/// committed, or if the books do not balance.
+/// committed, or if the books do not balance. The batches are large because a block costs the
+/// machines far more CPU time than a payment.
 const LOAD: &str = "until [ -e enough ]; do tributary --cluster /etc/tributary loadtest --rate 200 \
-    --duration 10s --accounts 100 --merchants 10 --p99-below 50s; done";
+    --batch 50 --duration 10s --accounts 100 --merchants 10 --p99-below 50s; done";
 
 const START: &str = "sudo systemctl enable --now tributary@{shard-node,hf-aggregator,router,relay}";
 
