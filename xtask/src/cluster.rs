@@ -10,7 +10,8 @@ use anyhow::{Result, ensure};
 
 use crate::command::{self, program};
 
-const GATEWAY_WAIT: Duration = Duration::from_secs(60);
+/// Under callgrind on a slow machine, a start can take more than a minute.
+const GATEWAY_WAIT: Duration = Duration::from_secs(300);
 const SERVE: &str = "api serve --listen 127.0.0.1:0 --allow-webhooks 127.0.0.0/8";
 
 /// It is stopped, with its gateway and dealer, when it is dropped.

@@ -22,7 +22,8 @@ const SETUP: &str = "setup";
 const PROGRAMS: &str = "programs";
 
 /// Lints and documentation are niced, and use the time in which the gates with clusters wait. Those
-/// run in three lanes. The Rust tests come last, because some of them measure time.
+/// run in three lanes. Instruction counts and the Rust tests come last, because timers add to a
+/// gateway's count, and some tests measure time.
 pub const GATES: &[Gate] = &[
     gate(QUICK, |run| rust::quick(run.names, &mut run.tally)),
     gate(SETUP, |_| setup::prepare_build()),
@@ -53,7 +54,7 @@ pub const GATES: &[Gate] = &[
     gate("readme", |_| readme::run()).needs(PROGRAMS).after(&["doc-tests"]),
     gate("instructions", |_| instructions::check(&Default::default()))
         .needs(PROGRAMS)
-        .after(&[TOOLS, "readme"]),
+        .after(&[TOOLS, "pages", "package", "helm", "sdks", "readme"]),
     gate(OTHER_TESTS, |run| rust::run(Suite::Check, run.names, &mut run.tally))
         .needs("other-build")
         .after(&[TOOLS, QUICK, "pages", "package", "helm", "sdks", "readme", "instructions"]),
