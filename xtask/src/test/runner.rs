@@ -21,7 +21,7 @@ use crate::tally::Tally;
 
 const TEST_TIME_MAX: Duration = Duration::from_secs(600);
 /// A simulation also waits for idle cores, and a test of processes for its slots.
-const QUEUED_TEST_TIME_MAX: Duration = Duration::from_secs(1800);
+const QUEUED_TEST_TIME_MAX: Duration = Duration::from_secs(3600);
 const POLL: Duration = Duration::from_millis(5);
 /// Tests of processes mostly wait. Those that measure time exclude the others themselves.
 const CLUSTERS_PER_CORE: usize = 2;
