@@ -23,6 +23,8 @@ from demo import Demo
 from looking import look_at, rows, search
 
 FIRST_VIEW_BYTES_MAX = 100_000
+# A killed node replays its log and catches up, at a lower priority than the browser.
+RECOVERY_WAIT_MS = 180_000
 POLICY = "content-security-policy"
 ODD_NAME = '<b>"x"&=1'
 DISPLAY_NAME = "Zoë <i>Müller</i> " + "of the long name " * 9 + "Ltd"
@@ -457,7 +459,7 @@ def load_ms(page: Page) -> float:
 
 def expect_health(page: Page) -> None:
     """This machine's disk may be nearly full, and the page then says so."""
-    expect(rows(page, "Chains")).to_contain_text(["commits"] * 4)
+    expect(rows(page, "Chains")).to_contain_text(["commits"] * 4, timeout=RECOVERY_WAIT_MS)
     expect(rows(page, "Problems").filter(has_not_text="The disk of")).to_have_count(0)
 
 
