@@ -1,8 +1,9 @@
-//! Compiles the static library of RocksDB in a third of the time that its crate takes.
+//! Compiles the static library of RocksDB in a fraction of the time that its crate takes.
 //!
 //! `librocksdb-sys` compiles 342 sources one by one, and spends three quarters of the time on the
 //! same headers. Here up to [`SOURCES_PER_UNIT`] sources are included into one file and compiled
-//! together. The sources and the flags are those of the crate, apart from [`optimization`].
+//! together, after precompiled headers. The sources and the flags are those of the crate, apart from
+//! [`UNUSED`] and [`optimization`].
 //!
 //! The library is kept between runs and shared by checkouts. `.cargo/config.toml` includes
 //! `.cargo/rocksdb.toml` if it exists, which makes cargo link the library. Without that file, cargo
@@ -22,8 +23,8 @@ use crate::command;
 
 /// The flags below are from the `build.rs` of this version.
 const CRATE_VERSION: &str = "0.19.0+11.8.1";
-/// Increase it when the flags change. Then the library is built again.
-const RECIPE: u32 = 2;
+/// Increase it when the flags or the sources change. Then the library is built again.
+const RECIPE: u32 = 3;
 /// With more sources in a file, the last compiler would run alone for too long.
 const SOURCES_PER_UNIT: usize = 16;
 /// Most memory that one compiler needs.
@@ -32,13 +33,47 @@ const COMPILER_MEMORY_KIB: u64 = 1_400_000;
 const FOLDER_VARIABLE: &str = "ROCKSDB_LIB_DIR";
 /// The crate replaces this source by a generated one.
 const GENERATED_BY_CRATE: &str = "util/build_version.cc";
+/// The sources whose paths begin like this have features that no node uses. If the linker misses a
+/// symbol of RocksDB, remove its source from this list.
+const UNUSED: &[&str] = &[
+    "db/db_impl/db_impl_follower",
+    "db/experimental",
+    "db/repair",
+    "table/external_table",
+    "table/sst_file_",
+    "test_util/",
+    "tools/",
+    "utilities/agg_merge/",
+    "utilities/backup/",
+    "utilities/blob_db/",
+    "utilities/cache_dump",
+    "utilities/cassandra/",
+    "utilities/checkpoint/",
+    "utilities/copy_engine/",
+    "utilities/fault_injection",
+    "utilities/option_change",
+    "utilities/persistent_cache/",
+    "utilities/secondary_index/",
+    "utilities/simulator_cache/",
+    "utilities/sorted_run",
+    "utilities/transactions/lock/",
+    "utilities/transactions/optimistic",
+    "utilities/transactions/pessimistic",
+    "utilities/transactions/transaction",
+    "utilities/transactions/write",
+    "utilities/ttl/",
+];
+/// Most sources include these headers.
+const COMMON_HEADERS: &str = "#include <cstdint>\n#include \"db/db_impl/db_impl.h\"\n";
+const LIGHT: &str = "-O1";
+const FULL: &str = "-O2";
 
 /// The library runs on every x86-64 machine, so SSE2 is the only extension that it uses.
 ///
 /// RocksDB chooses its code for CRC-32C when it is compiled, and this is the slow one. It takes
 /// less than 0.1% of the time of `crates/storage/examples/archive.rs` (`perf record`): tables have
 /// XXH3 checksums. Only manifests, certificates in the write-ahead log and blobs have CRC-32C.
-const FLAGS: [&str; 21] = [
+const FLAGS: [&str; 19] = [
     "-fPIC",
     "-ffunction-sections",
     "-fdata-sections",
@@ -46,8 +81,6 @@ const FLAGS: [&str; 21] = [
     "-m64",
     "-std=c++20",
     "-w",
-    "-include",
-    "cstdint",
     "-DLZ4=1",
     "-DNDEBUG=1",
     "-DHAVE_ALIGNED_NEW",
@@ -178,11 +211,22 @@ fn compile(sources: &Path, lz4: &Path, scratch: &Path) -> Result<()> {
     for folder in [&sources.join("rocksdb/include"), &sources.join("rocksdb"), sources, lz4] {
         includes.extend(["-I".into(), folder.as_os_str().to_owned()]);
     }
+    let compiler = |level: &str| {
+        let mut compiler = command::program("c++");
+        compiler.arg(level).args(FLAGS).args(&includes);
+        compiler
+    };
+    // The compiler finds a precompiled header beside its source.
+    let header = |level: &str| scratch.join(format!("common{level}.h"));
+    for level in [LIGHT, FULL] {
+        fs::write(header(level), COMMON_HEADERS).context("writing the common header")?;
+        command::run(compiler(level).args(["-x", "c++-header"]).arg(header(level)))?;
+    }
     let (next, done) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let work = || -> Result<()> {
         while let Some((unit, level)) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let mut compiler = command::program("c++");
-            compiler.arg(level).args(FLAGS).args(&includes).arg("-c").arg(unit);
+            let mut compiler = compiler(level);
+            compiler.arg("-include").arg(header(level)).arg("-c").arg(unit);
             command::run(compiler.arg("-o").arg(unit.with_extension("o")))?;
             let done = done.fetch_add(1, Ordering::Relaxed) + 1;
             println!("compiled part {done} of {} of RocksDB", units.len());
@@ -205,8 +249,8 @@ fn compile(sources: &Path, lz4: &Path, scratch: &Path) -> Result<()> {
 /// the others, which shortens the first build.
 fn optimization(source: &str) -> &'static str {
     match top_folder(source) {
-        "cache" | "memory" | "memtable" | "table" | "util" => "-O2",
-        _ => "-O1",
+        "cache" | "memory" | "memtable" | "table" | "util" => FULL,
+        _ => LIGHT,
     }
 }
 
@@ -228,7 +272,7 @@ fn write_units(list: &str, sources: &Path, scratch: &Path) -> Result<Vec<(PathBu
     let own = scratch.join("build_version.cc");
     fs::copy(sources.join("build_version.cc"), &own)
         .context("copying the crate's build_version.cc")?;
-    units.push((0, (own, "-O1")));
+    units.push((0, (own, LIGHT)));
     units.sort_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
     Ok(units.into_iter().map(|(_, unit)| unit).collect())
 }
@@ -239,6 +283,7 @@ fn groups(list: &str) -> Vec<Vec<&str>> {
     let mut groups: Vec<Vec<&str>> = Vec::new();
     let mut sources: Vec<&str> = list.lines().map(str::trim).collect();
     sources.retain(|source| !source.is_empty() && *source != GENERATED_BY_CRATE);
+    sources.retain(|source| !UNUSED.iter().any(|start| source.starts_with(start)));
     sources.sort_by_key(|source| top_folder(source));
     for source in sources {
         match groups.last_mut() {
@@ -282,9 +327,11 @@ mod tests {
     }
 
     #[test]
-    fn sources_of_a_folder_are_compiled_together_without_the_generated_one() {
+    fn sources_of_a_folder_are_compiled_together_without_generated_and_unused_ones() {
         let many = (0..20).map(|number| format!("db/{number}.cc\n")).collect::<String>();
-        let list = format!("cache/a.cc\n{many}util/build_version.cc\nutil/b.cc\ncache/d/c.cc\n");
+        let list = format!(
+            "cache/a.cc\n{many}util/build_version.cc\nutil/b.cc\ncache/d/c.cc\ntools/e.cc\n"
+        );
         let groups = groups(&list);
         let sizes: Vec<_> =
             groups.iter().map(|group| (top_folder(group[0]), group.len())).collect();
