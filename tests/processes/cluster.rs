@@ -2,6 +2,7 @@
 
 mod program;
 mod wait;
+mod watchdog;
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -20,6 +21,7 @@ use tributary_testnet::{Postgres, S3Server};
 
 pub use self::program::program;
 pub use self::wait::{POLL, eventually, wait_until};
+use self::watchdog::Watchdog;
 use crate::slots;
 
 /// Options of a cluster that starts quickly.
@@ -45,6 +47,7 @@ pub struct Cluster {
     /// For the programs that are started from now on.
     pub environment: Vec<(&'static str, String)>,
     ports: String,
+    watchdog: Watchdog,
     _scratch: tempfile::TempDir,
 }
 
@@ -59,7 +62,8 @@ impl Cluster {
     /// The cluster that lies in `scratch`, which is not started yet.
     pub fn in_directory(scratch: tempfile::TempDir) -> Self {
         let (path, ports) = (scratch.path().join("cluster"), slots::port_range());
-        Self { path, ports, environment: Vec::new(), _scratch: scratch }
+        let watchdog = Watchdog::start(&path, scratch.path());
+        Self { path, ports, environment: Vec::new(), watchdog, _scratch: scratch }
     }
 
     /// The clocks of the programs that are started from now on run on from this time, in seconds
