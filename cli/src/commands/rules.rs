@@ -83,9 +83,6 @@ pub async fn run(
     command: RulesCommand,
     format: Format,
 ) -> Result<()> {
-    if matches!(command, RulesCommand::Upgrade { .. }) {
-        wait_for_replicas(client).await;
-    }
     let given = match command {
         RulesCommand::Show => return show(client, root, &[], format).await,
         RulesCommand::Upgrade { dry_run: true } => {
@@ -98,7 +95,7 @@ pub async fn run(
     let plan = async || {
         let orders = match &given {
             Some(given) => client.admin().orders_for_limits(|limits| given.apply(limits)).await,
-            None => client.admin().orders_for_upgrade().await,
+            None => wait_for_replicas(async || client.admin().orders_for_upgrade().await).await,
         };
         orders.map_err(|error| explain(error, root))
     };
@@ -122,20 +119,26 @@ pub async fn run(
     show(client, root, &changed, format).await
 }
 
-/// A router connects to a replica a moment after both are ready. The caller checks again, and reports
-/// any obstacle that remains.
-async fn wait_for_replicas(client: &Client) {
+/// Repeats `ask` while replicas are silent: a router connects to one a moment after both are ready.
+async fn wait_for_replicas<T>(
+    ask: impl AsyncFn() -> Result<T, RulesError>,
+) -> Result<T, RulesError> {
     let deadline = Instant::now() + REPLICAS_WAIT;
-    while let Err(RulesError::Unready(replicas)) = client.admin().check_rules_known().await
-        && replicas.iter().all(|it| it.knows.is_none())
-        && Instant::now() < deadline
-    {
-        tokio::time::sleep(POLL).await;
+    let is_silent = |answer: &Result<T, RulesError>| matches!(answer, Err(RulesError::Unready(all)) if all.iter().all(|it| it.knows.is_none()));
+    let mut answer = ask().await;
+    if is_silent(&answer) {
+        tell(&format!("Waiting up to {REPLICAS_WAIT:?} for replicas that do not answer."));
     }
+    while is_silent(&answer) && Instant::now() < deadline {
+        tokio::time::sleep(POLL).await;
+        answer = ask().await;
+    }
+    answer
 }
 
 async fn dry_run(client: &Client, root: &Path) -> Result<()> {
-    client.admin().check_rules_known().await.map_err(|error| explain(error, root))?;
+    let known = wait_for_replicas(async || client.admin().check_rules_known().await).await;
+    known.map_err(|error| explain(error, root))?;
     let institutions = client.institutions().await?;
     // Under a charter no institution with a key is an operator.
     let mut operators =
