@@ -155,7 +155,7 @@ fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static s
         ensure!(!routers.is_empty(), "the topology has no router of institution {institution}");
         format!("institution = {institution}\nrouters = {routers:?}\n")
     } else {
-        let mut ports = FreePorts::default();
+        let mut ports = FreePorts::beside(&topology);
         let (listen, http) = (ports.next()?, ports.next()?);
         let process = auditor_process(&identity.name, listen, http);
         files.push(("observer.toml", format!("data_dir = \"data\"\n{process}")));

@@ -152,8 +152,9 @@ impl LocalCluster {
         validators: Range<u16>,
         birth: Option<&str>,
     ) -> Result<()> {
-        let (layout, mut ports) = (&self.layout, FreePorts::default());
+        let layout = &self.layout;
         let before = Topology::load(&layout.topology())?;
+        let mut ports = FreePorts::beside(&before);
         let first = before.nodes.first().context("the topology has no node")?;
         let model: toml::Table = read(&layout.config(&first.name))?.parse()?;
         let shortcuts = model.get("shortcuts").and_then(toml::Value::as_bool).unwrap_or(true);
@@ -168,8 +169,8 @@ impl LocalCluster {
                     NodeRole::HfAggregator => format!("{}hf-{}", self.prefix, validator + 1),
                 },
                 role,
-                address: ports.next_beside(&before)?,
-                http: ports.next_beside(&before)?,
+                address: ports.next()?,
+                http: ports.next()?,
                 replicas: vec![ReplicaPlace { chain, validator }],
             });
         }

@@ -32,8 +32,8 @@ pub fn add(layout: &Layout, has_alerts: bool) -> Result<bool> {
         }
         return Ok(false);
     }
-    let mut ports = FreePorts::default();
-    let (address, http) = (ports.next_beside(&topology)?, ports.next_beside(&topology)?);
+    let mut ports = FreePorts::beside(&topology);
+    let (address, http) = (ports.next()?, ports.next()?);
     topology.observers.push(ObserverEntry { name: NAME.to_owned(), address, http });
     topology.validate()?;
     let first = topology.nodes.first().context("the topology has no node")?;

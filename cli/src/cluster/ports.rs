@@ -29,11 +29,19 @@ const RELEASE_WAIT: Duration = Duration::from_secs(1);
 /// bound until this value is dropped, so that none is found twice.
 #[derive(Default)]
 pub struct FreePorts {
+    assigned: Vec<String>,
     held: Vec<(TcpListener, UdpSocket)>,
     last: Option<u16>,
 }
 
 impl FreePorts {
+    /// Finds no port of this topology, even if its process is down.
+    pub fn beside<A: Clone + ToString>(topology: &Topology<A>) -> Self {
+        let assigned =
+            addresses(&mut topology.clone()).into_iter().map(|it| it.to_string()).collect();
+        Self { assigned, ..Self::default() }
+    }
+
     pub fn next(&mut self) -> anyhow::Result<SocketAddr> {
         let given = std::env::var_os(PORTS_VARIABLE);
         let range = given.map_or(Ok(PORTS), |text| parse_range(&text.to_string_lossy()))?;
@@ -45,23 +53,12 @@ impl FreePorts {
             };
             self.last = Some(port);
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-            if self.hold(address) {
+            if !self.assigned.contains(&address.to_string()) && self.hold(address) {
                 return Ok(address);
             }
         }
         let (first, last) = range.into_inner();
         bail!("no port from {first} to {last} is free for both TCP and UDP on loopback")
-    }
-
-    /// As [`FreePorts::next`], but none of a topology whose processes may not run.
-    pub fn next_beside(&mut self, topology: &Topology) -> anyhow::Result<SocketAddr> {
-        let mut topology = topology.clone();
-        loop {
-            let address = self.next()?;
-            if addresses(&mut topology).iter().all(|used| **used != address) {
-                return Ok(address);
-            }
-        }
     }
 
     /// Binds a port. Returns whether it was free.
@@ -89,7 +86,7 @@ pub async fn replace_taken(layout: &Layout) -> anyhow::Result<()> {
     let mut topology = Topology::load(&layout.topology())?;
     let deadline = Instant::now() + RELEASE_WAIT;
     let (mut ports, taken) = loop {
-        let mut ports = FreePorts::default();
+        let mut ports = FreePorts::beside(&topology);
         let all = addresses(&mut topology).into_iter();
         let taken: Vec<_> = all.map(|one| *one).filter(|one| !ports.hold(*one)).collect();
         if taken.is_empty() {
@@ -110,7 +107,7 @@ pub async fn replace_taken(layout: &Layout) -> anyhow::Result<()> {
     replace(&layout.topology(), &toml::to_string_pretty(&topology)?, PUBLIC_MODE)
 }
 
-fn addresses(topology: &mut Topology) -> Vec<&mut SocketAddr> {
+fn addresses<A>(topology: &mut Topology<A>) -> Vec<&mut A> {
     let Topology { nodes, routers, relays, observers, .. } = topology;
     let nodes = nodes.iter_mut().flat_map(|node| [&mut node.address, &mut node.http]);
     let routers = routers.iter_mut().flat_map(|router| [&mut router.address, &mut router.http]);
@@ -155,6 +152,15 @@ mod tests {
         for text in ["", "20000", "0-9", "9-8", "1-65536", "a-b"] {
             assert!(parse_range(text).unwrap_err().to_string().contains(PORTS_VARIABLE), "{text}");
         }
+    }
+
+    #[test]
+    fn the_port_of_a_stopped_process_is_not_free() {
+        let unbound = FreePorts::default().next().unwrap();
+        let last = Some(unbound.port() - 1);
+        let mut ports =
+            FreePorts { assigned: vec![unbound.to_string()], last, ..FreePorts::default() };
+        assert_ne!(ports.next().unwrap(), unbound);
     }
 
     #[test]
