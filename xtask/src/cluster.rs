@@ -3,15 +3,15 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::command::{self, program};
 
 /// Under callgrind on a slow machine, a start can take more than a minute.
 const GATEWAY_WAIT: Duration = Duration::from_secs(300);
+const POLL: Duration = Duration::from_millis(50);
 const SERVE: &str = "api serve --listen 127.0.0.1:0 --allow-webhooks 127.0.0.0/8";
 
 /// It is stopped, with its gateway and dealer, when it is dropped.
@@ -54,17 +54,16 @@ impl Cluster {
             self.command(under, SERVE).args(options).stderr(File::create(&log)?).spawn()?;
         self.services.push(started);
         let gateway = self.services.last_mut().expect("one was just added");
-        let deadline = Instant::now() + GATEWAY_WAIT;
-        loop {
-            let text = fs::read_to_string(&log)?;
+        let mut text = String::new();
+        let url = command::poll(POLL, GATEWAY_WAIT, || {
+            let ended = gateway.try_wait()?;
+            text = fs::read_to_string(&log)?;
+            ensure!(ended.is_none(), "it has ended");
             let rest = text.split_once("listening at ").map_or("", |(_, rest)| rest);
-            if let Some((url, _)) = rest.split_once('\n') {
-                return Ok(Gateway { url: url.to_owned(), key, pid: gateway.id() });
-            }
-            let is_starting = gateway.try_wait()?.is_none() && Instant::now() < deadline;
-            ensure!(is_starting, "the gateway does not start:\n{text}");
-            thread::park_timeout(Duration::from_millis(50));
-        }
+            Ok(rest.split_once('\n').map(|(url, _)| url.to_owned()))
+        });
+        let url = url.with_context(|| format!("the gateway does not start:\n{text}"))?;
+        Ok(Gateway { url, key, pid: gateway.id() })
     }
 
     /// It changes pounds and euros at 0.80 GBP for a euro, less 0.4 %. It has prices a moment later.

@@ -8,9 +8,10 @@ use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 /// Prefixes of the variables that `cargo run` sets for a program.
@@ -116,6 +117,22 @@ pub fn program(name: impl AsRef<OsStr>) -> Command {
         }
     }
     command
+}
+
+/// Calls `ask` until it returns a value. Fails after `limit`.
+pub fn poll<T>(
+    pause: Duration,
+    limit: Duration,
+    mut ask: impl FnMut() -> Result<Option<T>>,
+) -> Result<T> {
+    let deadline = Instant::now() + limit;
+    loop {
+        if let Some(value) = ask()? {
+            return Ok(value);
+        }
+        ensure!(Instant::now() < deadline, "it took longer than {limit:?}");
+        thread::park_timeout(pause);
+    }
 }
 
 /// Runs a command and waits for it. Fails unless its exit code is 0.

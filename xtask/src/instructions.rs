@@ -71,6 +71,10 @@ pub fn check(options: &Options) -> Result<()> {
     let mut cluster = Cluster::up(&tributary, &scratch.path().join("cluster"))?;
     let mut gateway = gateway::Counted::start(&mut cluster, scratch.path())?;
     found.extend(count_part(&stored, "gateway", |case| gateway.count(case))?);
+    if options.program.is_some() || !cfg!(target_arch = "x86_64") {
+        println!("the stored code size is not compared: it is that of this checkout on x86-64");
+        return judge(&found, PERCENT_MAX);
+    }
     let sizes = count_part(&stored, "bytes", |section| section_size(&tributary, section))?;
     command::all([judge(&found, PERCENT_MAX), judge(&sizes, SIZE_PERCENT_MAX)])
 }

@@ -5,10 +5,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::callgrind::Callgrind;
@@ -22,6 +21,7 @@ const IMPORTED_PAYMENTS: u32 = 50_000;
 const ROUNDS: u32 = 16;
 /// Longest time until a process under callgrind has started or caught up.
 const WAIT_MAX: Duration = Duration::from_secs(600);
+const POLL: Duration = Duration::from_millis(500);
 /// The role and name of each process on a payment's path, behind the gateway.
 const PROCESSES: [(&str, &str); 4] = [
     ("shard-node", "shard-1"),
@@ -58,6 +58,12 @@ fn count(tributary: &Path, folder: &Path) -> Result<Counts> {
     // A killed node has no recent checkpoint, so it executes its log again.
     run.cluster.kill_services();
     run.start_processes("restart")?;
+    // From here on they only serve. Under callgrind they would be too slow for the commands' timeouts.
+    run.cluster.kill_services();
+    for (role, name) in PROCESSES {
+        run.cluster.start_process(&[], role, name)?;
+    }
+    run.wait_for_books()?;
     run.count_command("index rebuild", None)?;
     run.count_command("books", None)?;
     run.write_warehouse()?;
@@ -81,8 +87,12 @@ impl Run<'_> {
             let pid = self.cluster.start_process(&callgrind.runner(), role, name)?;
             self.processes.push((pid, callgrind));
         }
-        wait_until(case, || Ok(command::succeeds(&mut self.cluster.command(&[], "books"))))?;
+        self.wait_for_books()?;
         self.count_processes(case)
+    }
+
+    fn wait_for_books(&self) -> Result<()> {
+        wait_until("books", || Ok(command::succeeds(&mut self.cluster.command(&[], "books"))))
     }
 
     fn pay(&mut self) -> Result<()> {
@@ -142,10 +152,5 @@ fn first_height(chains: &Value) -> Option<u64> {
 }
 
 fn wait_until(what: &str, is_done: impl Fn() -> Result<bool>) -> Result<()> {
-    let deadline = Instant::now() + WAIT_MAX;
-    while !is_done()? {
-        ensure!(Instant::now() < deadline, "the {what} is not complete after {WAIT_MAX:?}");
-        thread::park_timeout(Duration::from_millis(500));
-    }
-    Ok(())
+    command::poll(POLL, WAIT_MAX, || Ok(is_done()?.then_some(()))).context(what.to_owned())
 }

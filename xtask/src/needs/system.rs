@@ -25,7 +25,7 @@ pub(super) fn has_postgres(program: &str) -> bool {
     children(Path::new("/usr/lib/postgresql")).any(|it| it.join("bin").join(program).is_file())
 }
 
-/// Debian's Python can create a virtual environment only with a further package.
+/// Debian's Python can create a virtual environment only with the package `python3-venv`.
 pub(super) fn has_python(program: &str) -> bool {
     command::succeeds(command::program(program).args(["-c", "import ensurepip"]))
 }

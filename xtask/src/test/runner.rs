@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::suites::{PROCESSES, SIMULATIONS};
 use crate::command::{self, Scratch};
@@ -150,17 +150,15 @@ impl Pool<'_> {
 }
 
 fn run_within(command: &mut Command, limit: Duration) -> Result<()> {
-    let (mut child, deadline) = (command.spawn()?, Instant::now() + limit);
-    while Instant::now() < deadline {
-        if let Some(status) = child.try_wait()? {
-            ensure!(status.success(), "the test ended with {status}");
-            return Ok(());
-        }
-        thread::park_timeout(POLL);
+    let mut child = command.spawn()?;
+    let ended = command::poll(POLL, limit, || Ok(child.try_wait()?));
+    if ended.is_err() {
+        child.kill()?;
+        child.wait()?;
     }
-    child.kill()?;
-    child.wait()?;
-    bail!("the test was killed after {limit:?}")
+    let status = ended.context("the test was killed")?;
+    ensure!(status.success(), "the test ended with {status}");
+    Ok(())
 }
 
 #[cfg(test)]
@@ -193,5 +191,6 @@ mod tests {
     fn nextest_isolates_the_same_tests() {
         let config = fs::read_to_string(command::root().join(".config/nextest.toml")).unwrap();
         assert!(ALONE.iter().all(|test| config.contains(test)));
+        assert!(config.contains(&format!("processes = {{ max-threads = {CLUSTERS_MAX} }}")));
     }
 }
