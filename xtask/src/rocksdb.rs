@@ -62,7 +62,6 @@ const UNUSED: &[&str] = &[
     "utilities/transactions/pessimistic",
     "utilities/transactions/transaction",
     "utilities/transactions/write",
-    "utilities/ttl/",
 ];
 /// Most sources include these headers.
 const COMMON_HEADERS: &str = "#include <cstdint>\n#include \"db/db_impl/db_impl.h\"\n";
