@@ -96,10 +96,12 @@ pub fn salt(path: &Path) -> Result<Hash, FileError> {
 /// `copy` gets the text too.
 fn parse<T: DeserializeOwned>(
     path: &Path,
-    source: impl Read,
+    mut source: impl Read,
     expected: &'static str,
-    copy: impl Write,
+    mut copy: impl Write,
 ) -> Result<T, FileError> {
+    // With one type of reader, the parser of each part of a proof is compiled only once.
+    let (source, copy): (&mut dyn Read, &mut dyn Write) = (&mut source, &mut copy);
     let mut tee = Tee { source: source.take(FILE_BYTES_MAX + 1), copy };
     match serde_json::from_reader(BufReader::new(&mut tee)) {
         _ if tee.source.limit() == 0 => Err(FileError::TooLarge(path.to_owned())),

@@ -61,7 +61,9 @@ impl Alarm {
 
     pub fn load(data_dir: &Path, chain: ChainId) -> Result<Option<Self>, ObserverError> {
         let path = path(data_dir, chain);
-        read_if_present(&path)?.map(|it| serde_json::from_str(&it).map_err(at(&path))).transpose()
+        read_if_present(&path)?
+            .map(|it| serde_json::from_slice(it.as_bytes()).map_err(at(&path)))
+            .transpose()
     }
 
     /// After a restore all chains run again, and the evidence stays under another name.

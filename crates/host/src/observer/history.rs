@@ -343,7 +343,7 @@ fn take_caught_up(folder: &Path) -> Result<Option<BTreeSet<ChainId>>, ObserverEr
     let Some(text) = read_if_present(&path)? else { return Ok(None) };
     std::fs::remove_file(&path).map_err(at(&path))?;
     tributary_files::sync_directory(folder).map_err(at(folder))?;
-    serde_json::from_str(&text).map_err(at(&path))
+    serde_json::from_slice(text.as_bytes()).map_err(at(&path))
 }
 
 fn entries(folder: &Path) -> Result<Vec<PathBuf>, ObserverError> {

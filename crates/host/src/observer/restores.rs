@@ -44,7 +44,7 @@ impl Restores {
     pub fn load(data_dir: &Path, genesis: &Genesis) -> Result<Self, ObserverError> {
         let path = data_dir.join(FILE);
         let verify = |text: String| {
-            let proof: EpochsProof = serde_json::from_str(&text).map_err(at(&path))?;
+            let proof: EpochsProof = serde_json::from_slice(text.as_bytes()).map_err(at(&path))?;
             proof.verify(genesis).map_err(at(&path))
         };
         let verified = read_if_present(&path)?.map(verify).transpose()?;

@@ -41,9 +41,9 @@ pub(super) fn check_balances(files: &Files<'_>) -> Result<()> {
 pub(super) fn check_windows(files: &Files<'_>, trust: &Trust) -> Result<()> {
     let (mut cursor, mut seen) = (Cursor::new(files, Table::Windows, None), BTreeSet::new());
     let is_whole = files.state.last.scope == Scope::Cluster;
-    while let Some(proof) =
-        cursor.parse(|row| serde_json::from_str::<ClearingProof>(row.get("proof").text()?).ok())?
-    {
+    while let Some(proof) = cursor.parse(|row| {
+        serde_json::from_slice::<ClearingProof>(row.get("proof").text()?.as_bytes()).ok()
+    })? {
         let wrong = |problem| damaged(cursor.place(), format!("the proof of a window: {problem}"));
         let key = windows::check(&proof, trust, is_whole).map_err(wrong)?;
         if !seen.insert(key) {
