@@ -12,7 +12,7 @@
 //! folder with `tributary` and `tributary-verify`, by its absolute path.
 //!
 //! ```console
-//! $ TRIBUTARY_FIXTURE=packs-1 cargo test --test processes -- --ignored a_fixture_is_written
+//! $ TRIBUTARY_FIXTURE=packs-1 cargo test --release -p tributary-tests -- --ignored a_fixture_is_written
 //! ```
 
 mod fixture;

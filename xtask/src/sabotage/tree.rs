@@ -89,11 +89,13 @@ fn remove(path: &Path) -> Result<()> {
 
 /// The workspace manifest with the copied members only.
 fn manifest_of_copy(manifest: &str) -> Result<String> {
-    let begin = manifest.find("members = [").context("the manifest lists no members")?;
-    let length = manifest[begin..].find(']').context("the list of members does not end")?;
-    let members: Vec<String> = MEMBERS.iter().map(|member| format!("{member:?}")).collect();
-    let (before, after) = (&manifest[..begin], &manifest[begin + length..]);
-    Ok(format!("{before}members = [{}{after}", members.join(", ")))
+    let mut manifest: toml::Table = manifest.parse()?;
+    let workspace = manifest.get_mut("workspace").and_then(toml::Value::as_table_mut);
+    let workspace = workspace.context("the manifest has no workspace")?;
+    workspace.remove("default-members");
+    *workspace.get_mut("members").context("the manifest lists no members")? =
+        MEMBERS.to_vec().into();
+    Ok(manifest.to_string())
 }
 
 #[cfg(test)]
@@ -102,11 +104,12 @@ mod tests {
 
     #[test]
     fn the_copy_has_only_what_the_simulator_needs() {
-        let copied = manifest_of_copy("a = 1\nmembers = [\n  \"cli\",\n]\nb = 2\n").unwrap();
-        let expected = "a = 1\nmembers = [\"crates/types\", \"crates/chain\", \
+        let original = "[workspace]\na = 1\ndefault-members = ['cli']\nmembers = ['cli']\n";
+        let copied = manifest_of_copy(original).unwrap();
+        let expected = "[workspace]\na = 1\nmembers = [\"crates/types\", \"crates/chain\", \
                         \"crates/routing\", \"crates/ledger\", \"crates/replica\", \
                         \"crates/testing\", \"crates/wire\", \"crates/decisions\", \
-                        \"sim\"]\nb = 2\n";
+                        \"sim\"]\n";
         assert_eq!(copied, expected);
         assert!(manifest_of_copy("[workspace]").is_err());
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tempfile::TempDir;
@@ -66,6 +67,7 @@ impl Cluster {
 
     /// The same with other parameters.
     pub fn with(replicas: u16, parameters: Parameters) -> Self {
+        wait_for_turn();
         let dir = tempfile::tempdir().unwrap();
         let genesis = Genesis { parameters, ..genesis(replicas) };
         let topology = topology(replicas);
@@ -357,6 +359,16 @@ fn topology(replicas: u16) -> Topology {
         http: address(2 * (replicas + 1) + number),
     };
     Topology { nodes, relays: (0..2).map(relay).collect(), ..Topology::default() }
+}
+
+/// Plain `cargo test` runs tests as threads of one process, where they would share addresses and
+/// metrics. A test keeps its turn until its thread ends.
+fn wait_for_turn() {
+    static TURN: Mutex<()> = Mutex::new(());
+    thread_local! {
+        static HELD: MutexGuard<'static, ()> = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    }
+    HELD.with(|_| ());
 }
 
 /// An address that no other process uses: it and the port contain the process id.
