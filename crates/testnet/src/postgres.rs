@@ -151,10 +151,12 @@ impl Drop for Postgres {
     }
 }
 
-/// The folder with the programs of the newest version.
+/// The folder with the programs of Debian's newest version, or else with those on the path.
 fn programs() -> Option<PathBuf> {
-    let all = fs::read_dir(DEBIAN).ok()?.flatten().map(|entry| entry.path().join("bin"));
-    all.filter(|it| it.join("initdb").is_file()).max()
+    let has_server = |folder: &PathBuf| folder.join("initdb").is_file();
+    let debian = fs::read_dir(DEBIAN).into_iter().flatten().flatten();
+    let newest = debian.map(|entry| entry.path().join("bin")).filter(has_server).max();
+    newest.or_else(|| std::env::split_paths(&std::env::var_os("PATH")?).find(has_server))
 }
 
 fn output(command: &mut Command) -> Result<String> {

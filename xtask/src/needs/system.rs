@@ -22,7 +22,9 @@ pub fn is_program(name: &str) -> bool {
 
 /// Debian keeps the programs of PostgreSQL's server out of the path.
 pub(super) fn has_postgres(program: &str) -> bool {
-    children(Path::new("/usr/lib/postgresql")).any(|it| it.join("bin").join(program).is_file())
+    is_program(program)
+        || children(Path::new("/usr/lib/postgresql"))
+            .any(|it| it.join("bin").join(program).is_file())
 }
 
 /// Debian's Python can create a virtual environment only with the package `python3-venv`.
