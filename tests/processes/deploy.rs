@@ -21,10 +21,11 @@ use tributary_relay::RelayConfig;
 use tributary_router::RouterSettings;
 use tributary_service::Topology;
 use tributary_service::settings::{Settings, load_from};
+use tributary_testing::needs;
 
 pub use self::machine::FAKETIME;
-use self::machine::{Machine, Site};
-use crate::cluster::{scratch, shown};
+use self::machine::{Machine, STATUS_WAIT, Site};
+use crate::cluster::{scratch, shown, wait_until};
 use crate::data::{tests_folder, write};
 
 const FOUNDERS: [&str; 3] = ["alpha", "bravo", "charlie"];
@@ -75,7 +76,7 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     old.iter().chain(&new).chain([&golf]).for_each(Machine::assert_secrets_stayed);
 
     let [alpha, _, charlie] = &mut old;
-    if fs::exists(FAKETIME).expect("readable") {
+    if needs::has("faketime", fs::exists(FAKETIME).expect("readable")) {
         charlie.clock = Some("+5m");
         charlie.says("tributary deploy check", 1, "ahead of its clock: set both by NTP");
         charlie.clock = None;
@@ -173,8 +174,13 @@ fn upgrade(machines: &mut [Machine<'_>; 3]) {
     bravo.says("tributary node drain bravo --timeout 1ms", 1, needed);
     bravo.says("tributary node drain bravo --force", 0, "warning: do not stop bravo");
     alpha.wait_for_status("charlie-shard shard-node ready 1,2,3");
-    alpha.says("tributary node resume alpha", 0, "alpha-shard false 3");
-    bravo.says("tributary node resume bravo", 0, "bravo-shard false 1 bravo-hf false 4");
+    // An election can delay the return of the preferred leaders.
+    for (machine, leads) in
+        [(alpha, "alpha-shard false 3"), (bravo, "bravo-shard false 1 bravo-hf false 4")]
+    {
+        let resume = format!("tributary node resume {}", machine.name);
+        wait_until(leads, STATUS_WAIT, || machine.says(&resume, 0, "false").contains(leads));
+    }
 }
 
 fn add_chain<'a>(old: &mut [Machine<'a>], new: &mut [Machine<'a>]) {

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use super::text;
 use crate::slots;
 
 /// Cargo sets variables with these prefixes for a test. Build scripts watch them, so a nested cargo
@@ -39,6 +38,5 @@ fn build(folder: &Path) {
             cargo.env_remove(name);
         }
     }
-    let built = cargo.output().expect("cargo runs");
-    assert!(built.status.success(), "{}", text(&built.stderr));
+    assert!(cargo.status().expect("cargo runs").success(), "the programs do not build");
 }

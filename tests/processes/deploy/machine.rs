@@ -16,7 +16,7 @@ use tributary_testnet::reserve_machine_ports;
 use crate::cluster::{program, scratch, shown, text, wait_until};
 
 /// After an election, the preferred validator waits for a minute before it asks to lead again.
-const STATUS_WAIT: Duration = Duration::from_secs(180);
+pub const STATUS_WAIT: Duration = Duration::from_secs(180);
 pub const FAKETIME: &str = "/usr/bin/faketime";
 const SYSTEMCTL: &str =
     "#!/bin/sh\n[ \"$1 $2\" = 'enable --now' ] && shift 2 && echo \"$@\" > \"$0.units\"\n";

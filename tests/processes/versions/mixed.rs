@@ -33,6 +33,8 @@ const CUT_INDEX_MIN: f64 = 10.0;
 const UPGRADED_WITHIN: Duration = Duration::from_secs(60);
 /// How often a step is repeated whose result depends on who wins an election.
 const ELECTIONS_MAX: usize = 20;
+/// More attempts would hide snapshots that fail only sometimes.
+const WIPES_MAX: usize = 3;
 
 pub struct MixedCluster {
     pub cluster: Cluster,
@@ -165,7 +167,7 @@ esac
         for name in names {
             let sum = |metric: &str| self.sum(name, |line| line.starts_with(metric));
             // After an election, the new leader may have sent its whole log in place of a snapshot.
-            for _ in (0..ELECTIONS_MAX).take_while(|_| !self.has_cut_log(name, "chain")) {
+            for _ in (0..WIPES_MAX).take_while(|_| !self.has_cut_log(name, "chain")) {
                 eprintln!("{name} has got no snapshot, and loses its disk again");
                 self.lose_disks(&[name]);
                 self.restart(&[name]);

@@ -75,7 +75,7 @@ fn nodes_first(release: Release) {
     upgrade(&MACHINES[2]);
     upgrade(&["router-1"]);
     // Old relays and clients go on under the newest rules.
-    let has_newest = mixed.cluster.json(&["rules"])[0]["version"] == RULES_MAX;
+    let has_newest = release == THIRD && mixed.cluster.json(&["rules"])[0]["version"] == RULES_MAX;
     mixed.cluster.says(
         "rules upgrade",
         0,

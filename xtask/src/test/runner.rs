@@ -28,7 +28,7 @@ const CLUSTERS_PER_CORE: usize = 2;
 /// More would only wait for the slots of `tests/processes/slots.rs`.
 const CLUSTERS_MAX: usize = 6;
 /// These measure time, so nothing runs beside them. `.config/nextest.toml` says the same to nextest.
-const ALONE: [&str; 2] = ["nodes_that_stop_together", "handshakes_that_nobody_completes"];
+const ALONE: [&str; 2] = ["nodes_that_stop_together", "abandoned_handshakes"];
 
 /// A compiled test binary.
 pub struct Binary {
@@ -59,6 +59,15 @@ impl Binary {
         command.current_dir(&self.package_folder).env("CARGO_MANIFEST_DIR", &self.package_folder);
         command
     }
+}
+
+/// Fails if one of [`ALONE`] is not among these tests. Under a new name it would run beside others.
+pub fn check_isolated(binaries: &[Binary]) -> Result<()> {
+    for part in ALONE {
+        let exists = binaries.iter().flat_map(|it| &it.tests).any(|test| test.contains(part));
+        ensure!(exists, "{}: no test has `{part}` in its name", file!());
+    }
+    Ok(())
 }
 
 /// Runs and counts the tests. Returns a line with the time of each.

@@ -87,7 +87,9 @@ pub fn build(suite: Suite) -> Result<Vec<Binary>> {
         let options = targets.iter().map(|target| format!("--{}={}", target.kind, target.name));
         cargo.arg("--lib").args(std::collections::BTreeSet::from_iter(options));
     }
-    compile(cargo)
+    let binaries = compile(cargo)?;
+    runner::check_isolated(&binaries)?;
+    Ok(binaries)
 }
 
 /// Runs a suite. With names, [`Suite::Check`] runs the matching tests of both suites instead.
