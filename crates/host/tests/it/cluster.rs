@@ -35,7 +35,6 @@ const CERTIFICATE_DAYS: u32 = 1;
 
 /// Files, keys and the running nodes of a cluster.
 pub struct Cluster {
-    pub dir: TempDir,
     pub genesis: Genesis,
     pub topology: Topology,
     pub authority: CertificateAuthority,
@@ -46,6 +45,8 @@ pub struct Cluster {
     pub limits: Limits,
     /// By node.
     pub packs: BTreeMap<usize, PackSettings>,
+    /// It is dropped last, because running nodes would write into it again.
+    pub dir: TempDir,
 }
 
 pub fn bank_key() -> SigningKey {
