@@ -42,6 +42,12 @@ pub fn programs_dir() -> Result<PathBuf> {
     Ok(tools_dir()?.join("bin"))
 }
 
+/// Some people set `CI` to say that this is none.
+#[must_use]
+pub fn is_ci() -> bool {
+    env::var("CI").is_ok_and(|it| !["", "0", "false"].contains(&it.as_str()))
+}
+
 /// The cargo that started this process.
 #[must_use]
 pub fn cargo_path() -> PathBuf {
@@ -109,6 +115,10 @@ pub fn program(name: impl AsRef<OsStr>) -> Command {
     if let (Some(mut path), Ok(installed)) = (env::var_os("PATH"), programs_dir()) {
         path.extend([":".as_ref(), installed.as_os_str()]);
         command.env("PATH", path);
+    }
+    // Tests only ask whether it is set.
+    if !is_ci() {
+        command.env_remove("CI");
     }
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();

@@ -7,8 +7,8 @@ mod cache;
 pub mod system;
 mod table;
 
+use std::fmt;
 use std::io::{self, IsTerminal as _};
-use std::{env, fmt};
 
 use anyhow::{Result, ensure};
 
@@ -44,8 +44,7 @@ impl Plan {
             println!("missing tools: {}", names(&missing));
         }
         let packages = packages(&missing).join(" ");
-        let is_ci = env::var("CI").is_ok_and(|it| !["", "0", "false"].contains(&it.as_str()));
-        let is_own_machine = is_ci && system::is_root();
+        let is_own_machine = command::is_ci() && system::is_root();
         let may_install_packages = !packages.is_empty()
             && system::is_program("apt-get")
             && (has_consent || is_own_machine || ask(&packages)?);

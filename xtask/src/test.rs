@@ -12,7 +12,7 @@ mod suites;
 use std::process::ExitCode;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
-use std::{env, fmt, fs, panic, thread};
+use std::{fmt, fs, panic, thread};
 
 use anyhow::{Result, anyhow, ensure};
 use clap::builder::PossibleValuesParser;
@@ -75,7 +75,7 @@ pub fn run(suite: Suite, options: &Options) -> ExitCode {
         Err(error) => return crate::finish(Err(error)),
     };
     wanted.extend((!tools.is_empty()).then_some(TOOLS));
-    let is_ci = env::var_os("CI").is_some();
+    let is_ci = command::is_ci();
     // Only the project's own CI has `../shared`, and must be able to run everything.
     let is_strict = is_ci && command::root().join("../shared").is_dir();
     // Outside of CI, people may edit files during the run. An archive of the sources has no git.

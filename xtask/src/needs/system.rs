@@ -22,7 +22,7 @@ pub fn is_program(name: &str) -> bool {
 
 /// Debian keeps the programs of PostgreSQL's server out of the path.
 pub(super) fn has_postgres(program: &str) -> bool {
-    is_program(program)
+    find_program(program).is_some()
         || children(Path::new("/usr/lib/postgresql"))
             .any(|it| it.join("bin").join(program).is_file())
 }
