@@ -29,7 +29,7 @@ const RELEASE_WAIT: Duration = Duration::from_secs(1);
 /// bound until this value is dropped, so that none is found twice.
 #[derive(Default)]
 pub struct FreePorts {
-    assigned: Vec<String>,
+    assigned: Vec<u16>,
     held: Vec<(TcpListener, UdpSocket)>,
     last: Option<u16>,
 }
@@ -37,9 +37,14 @@ pub struct FreePorts {
 impl FreePorts {
     /// Finds no port of this topology, even if its process is down.
     pub fn beside<A: Clone + ToString>(topology: &Topology<A>) -> Self {
-        let assigned =
-            addresses(&mut topology.clone()).into_iter().map(|it| it.to_string()).collect();
-        Self { assigned, ..Self::default() }
+        Self::without(&addresses(&mut topology.clone()))
+    }
+
+    /// The host is ignored, because loopback has several names.
+    fn without(addresses: &[&mut impl ToString]) -> Self {
+        let ports =
+            addresses.iter().filter_map(|it| (**it).to_string().rsplit_once(':')?.1.parse().ok());
+        Self { assigned: ports.collect(), ..Self::default() }
     }
 
     pub fn next(&mut self) -> anyhow::Result<SocketAddr> {
@@ -53,7 +58,7 @@ impl FreePorts {
             };
             self.last = Some(port);
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-            if !self.assigned.contains(&address.to_string()) && self.hold(address) {
+            if !self.assigned.contains(&port) && self.hold(address) {
                 return Ok(address);
             }
         }
@@ -158,8 +163,10 @@ mod tests {
     fn the_port_of_a_stopped_process_is_not_free() {
         let unbound = FreePorts::default().next().unwrap();
         let last = Some(unbound.port() - 1);
-        let mut ports =
-            FreePorts { assigned: vec![unbound.to_string()], last, ..FreePorts::default() };
+        let mut ports = FreePorts {
+            last,
+            ..FreePorts::without(&[&mut format!("localhost:{}", unbound.port())])
+        };
         assert_ne!(ports.next().unwrap(), unbound);
     }
 

@@ -124,7 +124,6 @@ async fn wait_for_replicas<T>(
     ask: impl AsyncFn() -> Result<T, RulesError>,
 ) -> Result<T, RulesError> {
     let deadline = Instant::now() + REPLICAS_WAIT;
-    let is_silent = |answer: &Result<T, RulesError>| matches!(answer, Err(RulesError::Unready(all)) if all.iter().all(|it| it.knows.is_none()));
     let mut answer = ask().await;
     if is_silent(&answer) {
         tell(&format!("Waiting up to {REPLICAS_WAIT:?} for replicas that do not answer."));
@@ -134,6 +133,10 @@ async fn wait_for_replicas<T>(
         answer = ask().await;
     }
     answer
+}
+
+fn is_silent<T>(answer: &Result<T, RulesError>) -> bool {
+    matches!(answer, Err(RulesError::Unready(all)) if all.iter().all(|it| it.knows.is_none()))
 }
 
 async fn dry_run(client: &Client, root: &Path) -> Result<()> {
