@@ -179,7 +179,11 @@ fn upgrade(machines: &mut [Machine<'_>; 3]) {
         [(alpha, "alpha-shard false 3"), (bravo, "bravo-shard false 1 bravo-hf false 4")]
     {
         let resume = format!("tributary node resume {}", machine.name);
-        wait_until(leads, STATUS_WAIT, || machine.says(&resume, 0, "false").contains(leads));
+        wait_until(leads, STATUS_WAIT, || {
+            let said = machine.says(&resume, 0, "false");
+            assert!(said.contains(leads) || said.contains("That follows by itself"), "{said}");
+            said.contains(leads)
+        });
     }
 }
 
