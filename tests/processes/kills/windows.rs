@@ -68,9 +68,9 @@ async fn every_window_equals_the_sum_of_its_rows_while_processes_die_and_slots_m
             );
         }
         let mut victims = cluster.processes(victims);
-        victims.push(cluster.elected(chain));
         agent.says(&format!("chain move --slots {slots} --rate 2000 --no-wait"), 0, &[]);
         for (number, request) in part.chunks(part.len().div_ceil(REQUESTS_PER_STEP)).enumerate() {
+            victims.extend((number == 1).then(|| cluster.elected(chain)));
             let mut calls = JoinSet::new();
             let of_bank = |bank| request.iter().filter(move |row| bank_of(&row.payer) == bank);
             let draft = |it: &Row| {
