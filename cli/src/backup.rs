@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -20,6 +20,7 @@ use tributary_host::cluster::chains_of;
 use tributary_objects::{Location, LocationError};
 use tributary_observer::ObserverConfig;
 use tributary_service::Topology;
+use tributary_service::data_dir::DataDirError;
 use tributary_service::keys::write_seed;
 use tributary_service::settings::load_from;
 use tributary_service::topology::stored::StoredTopology;
@@ -152,6 +153,12 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
             let restored = backup::restore_from(&open(place)?, id, &genesis()?, &own, start);
             // Also after a failure: an interrupted run may have completed the data of a node.
             let handed_over = own.iter().try_for_each(hand_over);
+            if let Err(BackupError::DataDir(exists @ DataDirError::Exists(_))) = &restored {
+                bail!(
+                    "{exists}. To restore anew, stop the whole cluster and move the data \
+                     directory of every node away"
+                );
+            }
             let report = restored?;
             handed_over?;
             (report, "is restored on this machine")

@@ -64,7 +64,7 @@ impl Vault {
         restored.says(
             &self.line(&format!("restore --id {id}"), "backup"),
             1,
-            &["already has data"],
+            &["already has data", "of every node away"],
         );
         restored.says(&self.line("restore --id 0123", "backup"), 1, &["from the same one"]);
         self.restore_over(&restored, id);

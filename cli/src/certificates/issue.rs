@@ -125,7 +125,7 @@ pub async fn run(
             ));
         }
         let config = quoted(out.join("router.toml"));
-        tell(&format!("The auditor first starts: tributary run router --config {config}"));
+        tell(&format!("For all but backups, first start: tributary run router --config {config}"));
     }
     let [out, copy] = [out, copy].map(|path| path.display().to_string());
     let document = json!({ "identity": identity.to_string(), "directory": out, "copy": copy });

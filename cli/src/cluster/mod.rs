@@ -71,8 +71,14 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     }
     let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
     let layout = Layout::new(&root);
-    if exists && running(&layout)?.is_empty() {
+    let pids = running(&layout)?;
+    if exists && pids.is_empty() {
         ports::replace_taken(&layout).await?;
+    }
+    if pids.into_iter().any(processes::runs_other_program) {
+        tracing::warn!(
+            "the cluster keeps running another program: to run this one, use `cluster down` first"
+        );
     }
     let lacks_resolution =
         (arguments.warehouse || arguments.alerts) && observer::add(&layout, arguments.alerts)?;

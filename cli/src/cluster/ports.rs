@@ -63,7 +63,10 @@ impl FreePorts {
             }
         }
         let (first, last) = range.into_inner();
-        bail!("no port from {first} to {last} is free for both TCP and UDP on loopback")
+        bail!(
+            "too few ports from {first} to {last} are free on loopback. Each process needs up to \
+             two: set {PORTS_VARIABLE} to a larger range"
+        )
     }
 
     /// Binds a port. Returns whether it was free.

@@ -4,6 +4,7 @@
 //! its command line (`/proc/PID/cmdline`) contains the path of its configuration.
 
 use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -81,6 +82,13 @@ pub fn running(pid_file: &Path, argument: &Path) -> Option<u32> {
     command_line.split(|byte| *byte == 0).any(|part| part == wanted).then_some(pid)
 }
 
+/// Whether the process runs another file than this program, such as the one before an upgrade.
+/// `false` if it has ended, or belongs to another user.
+pub fn runs_other_program(pid: u32) -> bool {
+    let file = |pid: u32| fs::metadata(format!("/proc/{pid}/exe")).map(|it| (it.dev(), it.ino()));
+    matches!((file(pid), file(std::process::id())), (Ok(other), Ok(own)) if other != own)
+}
+
 /// Sends a signal. It is no error if the process has ended.
 pub fn send(pid: u32, signal: Signal) {
     let Ok(pid) = i32::try_from(pid) else { return };
@@ -98,6 +106,17 @@ pub fn is_supervised(layout: &Layout) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn another_program_is_told_from_this_one_while_it_runs() {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", "echo; read line"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut shell = shell.spawn().unwrap();
+        std::io::Read::read_exact(shell.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+        assert!(runs_other_program(shell.id()) && !runs_other_program(std::process::id()));
+        shell.wait().unwrap();
+        assert!(!runs_other_program(shell.id()));
+    }
 
     #[test]
     fn nodes_have_the_same_memory_as_services() {
