@@ -172,7 +172,8 @@ fn compile(name: &str, version: &str, folder: &Path) -> Result<()> {
     let build = folder.join("target");
     let mut cargo = command::cargo(["install", "--locked", "--force", name, "--version", version]);
     cargo.arg("--root").arg(folder).env("CARGO_TARGET_DIR", &build);
-    // Optimizing the tool would take longer than running it.
+    // Optimizing the tool would take longer than running it. Its own manifest may ask for that.
+    cargo.args(["--config", r#"profile.dev.package."*".opt-level=0"#]);
     run(cargo.arg("--debug").env("CARGO_PROFILE_DEV_DEBUG", "false"))?;
     fs::remove_dir_all(&build).with_context(|| format!("removing {}", build.display()))
 }
