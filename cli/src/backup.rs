@@ -155,8 +155,8 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
             let handed_over = own.iter().try_for_each(hand_over);
             if let Err(BackupError::DataDir(exists @ DataDirError::Exists(_))) = &restored {
                 bail!(
-                    "{exists}. To restore anew, stop the whole cluster and move the data \
-                     directory of every node away"
+                    "{exists}. A restore loses all payments since the backup. If you want that, \
+                     stop the whole cluster and move the data directory of every node away"
                 );
             }
             let report = restored?;
