@@ -34,6 +34,10 @@ impl Wire {
             let (mut buffer, mut client) = (vec![0; 1 << 16], server);
             loop {
                 let (length, from) = socket.recv_from(&mut buffer).await.unwrap();
+                // A probe of the port comes from another socket, which must not get the replies.
+                if length == 0 {
+                    continue;
+                }
                 let to = if from == server { client } else { server };
                 client = if from == server { client } else { from };
                 if filter.lock().unwrap()(to == server, &buffer[..length]) {
