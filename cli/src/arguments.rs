@@ -134,7 +134,9 @@ pub enum UserCommand {
     /// this command. 3: unknown; it may be paid, so retry only with the same --id, --key or
     /// --order.
     ///
-    /// A retry shows what became of the first submission, however late it comes.
+    /// A retry with the same --id or --order shows what became of the first submission, however
+    /// late it comes. A --key expires after 24 hours, or after --keep-key: then the same command
+    /// pays again.
     Pay(PayArguments),
     /// Give back a payment or a part of it.
     ///
@@ -163,7 +165,10 @@ pub enum UserCommand {
     /// List payments, find out what became of one, or erase its texts.
     #[command(subcommand)]
     Payments(PaymentsCommand),
-    /// Import a file of payments. A repeated import never pays twice.
+    /// Import a file of payments. A repeated import leaves out the rows that are paid.
+    ///
+    /// The journal remembers them. Without it, a row pays again once the cluster has forgotten its
+    /// reference: by default after 400 days.
     ///
     /// Exit code 0: every row is paid, or left out by --skip-bad or the map. 1: it is not so.
     Import(ImportArguments),

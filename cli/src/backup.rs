@@ -59,8 +59,9 @@ pub enum BackupCommand {
     },
     /// Store each chain's state in the backup, so that a restore begins there. It needs only the genesis.
     Checkpoint(Place),
-    /// Make the data of this machine's nodes from a backup. Only for a cluster whose nodes are all lost.
+    /// Make the data of this machine's nodes from a backup. For a chain that has lost most of its disks.
     ///
+    /// Every node of the cluster must be restored, and payments after the backup are lost.
     /// Run it as root. It gives the data to the user who owns the nodes' keys.
     Restore {
         #[command(flatten)]

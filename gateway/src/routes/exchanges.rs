@@ -80,7 +80,8 @@ pub struct OfParty {
 
 /// Pay a quote, all legs or none
 ///
-/// To repeat it with a new quote, keep the idempotency key: then at most one of them pays. Scope `pay` if a
+/// To repeat it with a new quote, keep the idempotency key: then at most one of them pays,
+/// until the key expires after 24 hours. Scope `pay` if a
 /// customer pays, and `refund` if a merchant pays. A refund needs `refund`, or the key of a merchant that may refund.
 #[utoipa::path(post, path = "/v1/exchanges", tag = "exchange", params(Headers), request_body = NewExchange, responses(
     (status = 201, body = Exchange, description = "Paid, exactly once."),

@@ -17,7 +17,7 @@ class TributaryError(Exception):
 
 
 class PendingError(TributaryError):
-    """The payment is on its way, and can still be refused. Repeat it later with the same key."""
+    """It is on its way, and can still be refused. Repeat with the same key, within 24 hours."""
 
     def __init__(self, payment: Payment) -> None:
         super().__init__(f"payment {payment['id']} is pending")

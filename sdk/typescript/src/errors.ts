@@ -17,7 +17,7 @@ export abstract class TributaryError extends Error {
   }
 }
 
-/** The payment is on its way, and can still be refused. Repeat it later with the same key. */
+/** It is on its way, and can still be refused. Repeat with the same key, within 24 hours. */
 export class PendingError extends TributaryError {
   readonly outcome = "pending";
 

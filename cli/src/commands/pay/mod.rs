@@ -74,7 +74,9 @@ pub struct PayArguments {
     #[arg(long, value_name = "NUMBER", requires = "order_time", conflicts_with_all = ["id", "key"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     order: Option<String>,
-    /// The time that the order has in your books, never the current time: 2026-03-01T09:30:00Z.
+    /// The checkout's stored time, such as 2026-03-01T09:30:00Z. It must be paid within ten minutes.
+    ///
+    /// Give the same time in every retry. A later first attempt is refused as `expired`.
     #[arg(long, value_name = "TIME", requires = "order", value_parser = parse_time)]
     order_time: Option<TimeMs>,
     /// Raise it only after the status "refused".

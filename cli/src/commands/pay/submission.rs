@@ -33,8 +33,9 @@ pub struct SubmitOptions {
     /// Payment id (UUIDv7) to use; the same id never pays twice.
     #[arg(long)]
     pub id: Option<PaymentId>,
-    /// Any text, such as an order number. The same payer and key get the first answer again.
+    /// Any text, such as an order number. For 24 hours, the same payer and key get the first answer.
     ///
+    /// After that, or after --keep-key, the same command pays again. Stop retrying 11 minutes earlier.
     /// Where a merchant pays a customer, a key holds for these two.
     #[arg(long, value_name = "TEXT", value_parser = Key::new)]
     pub key: Option<Key>,
