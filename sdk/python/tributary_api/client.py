@@ -252,6 +252,9 @@ class Client(Calls):
     def erase_merchant_texts(self, merchant: str) -> None:
         self._send(target("DELETE /v1/merchants/{merchant}/texts", merchant), parse=bytes)
 
+    def erase_merchant_payment_texts(self, merchant: str) -> None:
+        self._send(target("DELETE /v1/merchants/{merchant}/payment-texts", merchant), parse=bytes)
+
     def set_float(self, merchant: str, marks: m.MerchantFloat) -> m.MerchantFloat:
         request = target("POST /v1/merchants/{merchant}/float", merchant)
         return cast(m.MerchantFloat, self._send(request, marks))

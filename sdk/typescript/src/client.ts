@@ -309,6 +309,10 @@ export class Client {
     await this.#file(target("DELETE /v1/merchants/{merchant}/texts", merchant));
   }
 
+  async eraseMerchantPaymentTexts(merchant: string): Promise<void> {
+    await this.#file(target("DELETE /v1/merchants/{merchant}/payment-texts", merchant));
+  }
+
   async setFloat(merchant: string, marks: m.MerchantFloat): Promise<m.MerchantFloat> {
     return this.#send({ ...target("POST /v1/merchants/{merchant}/float", merchant), body: structuredClone(marks) });
   }
