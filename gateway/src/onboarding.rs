@@ -1,5 +1,6 @@
 //! What the API and the pages do alike with customers and merchants: open, describe, freeze, erase.
 
+mod blocks;
 mod list;
 mod texts;
 
@@ -11,9 +12,10 @@ use tributary_client::{
     AccountClass, AccountId, AccountName, AccountStatus, AssetCode, OutcomeCode, status_change,
 };
 use tributary_database::names::{Change, NewName, Profile, ProfileKey, name_of_text};
-use tributary_reports::ISSUER;
+use tributary_reports::{Blocked, ISSUER};
 use utoipa::ToSchema;
 
+pub use self::blocks::Blocks;
 pub use self::list::{CustomerList, ListedCustomer, list_customers};
 pub(crate) use self::list::{filter_of, filtered_customers};
 pub use self::texts::AccountTexts;
@@ -39,6 +41,9 @@ pub(crate) struct Opened {
     status: AccountStatus,
     #[serde(flatten)]
     #[schema(inline)]
+    blocks: Blocks,
+    #[serde(flatten)]
+    #[schema(inline)]
     texts: AccountTexts,
 }
 
@@ -49,6 +54,9 @@ pub(crate) struct StatusOfAccount {
     /// `open`, `frozen` or `closed`.
     #[schema(value_type = String)]
     status: AccountStatus,
+    #[serde(flatten)]
+    #[schema(inline)]
+    blocks: Blocks,
 }
 
 /// The name and texts of a request that opens an account.
@@ -112,7 +120,9 @@ impl Opening {
             texts = AccountTexts::after_change(caller, id, &stored, &self.texts);
         }
         texts.name_text = Some(self.new.display_name.unwrap_or_else(|| name.to_string()));
-        Ok((StatusCode::CREATED, Json(Opened { id, name, currency, status, texts })))
+        let blocked = Blocked::read(&caller.client(), id).await?;
+        let (status, blocks) = (blocked.status(status), Blocks::of(caller, blocked));
+        Ok((StatusCode::CREATED, Json(Opened { id, name, currency, status, blocks, texts })))
     }
 }
 
@@ -162,7 +172,9 @@ pub(crate) async fn change_status(
 ) -> Result<Json<StatusOfAccount>, Problem> {
     let id = own_account(caller, class, account).await?;
     set_status(caller, id, status).await?;
-    Ok(Json(StatusOfAccount { id, status }))
+    let blocked = Blocked::read(&caller.client(), id).await?;
+    let (status, blocks) = (blocked.status(status), Blocks::of(caller, blocked));
+    Ok(Json(StatusOfAccount { id, status, blocks }))
 }
 
 pub(crate) async fn change_texts(

@@ -10,6 +10,7 @@ use tributary_client::{
     FloatPolicy, NewUser, PublicKey, SetFloat, operation, status_change,
 };
 use tributary_database::names::{NewName, name_of_text};
+use tributary_reports::Blocked;
 
 use super::{amount, apply, currency, definite, word};
 use crate::exit::WrongUsage;
@@ -131,14 +132,17 @@ pub async fn accounts(
         }
     };
     let account = client.account(id).await.context(DONE)?.context(DONE)?.value;
+    let blocked = Blocked::read(client, id).await.context(DONE)?;
     let (status, balance, currency) =
-        (word(account.status), account.balance, currency(client, asset));
-    let document = json!({
+        (blocked.status(account.status), account.balance, currency(client, asset));
+    let mut document = json!({
         "name": label, "status": status, "balance": balance, "currency": currency, "account": id,
     });
     let mut rows = Rows::new(&["name", "status", "balance", "currency", "account"])
         .in_table(&["name", "status", "balance", "account"]);
+    let status = status_cell(client, status, blocked, asset, format);
     rows.push(cells![label, status, client.money(balance, asset), currency, id.to_string()]);
+    blocked.add_to(&mut document);
     print(format, &rows, &document)
 }
 
@@ -176,10 +180,11 @@ pub async fn merchants(
     if let Some(new) = opened {
         customers::remember(client, root, vec![new]).await;
     }
+    let blocked = Blocked::read(client, account).await.context(DONE)?;
     let (asset, float) = (merchant.asset, merchant.float);
-    let document = json!({
+    let mut document = json!({
         "name": merchant.name,
-        "status": merchant.status,
+        "status": blocked.status(merchant.status),
         "balance": merchant.balance,
         "currency": currency(client, asset),
         "account": account,
@@ -191,14 +196,29 @@ pub async fn merchants(
         Rows::new(columns).in_table(&["name", "status", "balance", "float", "low_mark", "account"]);
     rows.push(cells![
         merchant.name.as_str(),
-        word(merchant.status),
+        status_cell(client, merchant.status, blocked, asset, format),
         client.money(merchant.balance, asset),
         currency(client, asset),
         account.to_string(),
         client.money(float.target, asset),
         client.money(float.low_mark, asset),
     ]);
+    blocked.add_to(&mut document);
     print(format, &rows, &document)
+}
+
+/// A table names a regulator's block. Programs get only the three statuses.
+pub fn status_cell(
+    client: &Client,
+    status: AccountStatus,
+    blocked: Blocked,
+    asset: AssetId,
+    format: Format,
+) -> String {
+    match format {
+        Format::Table => blocked.describe(status, client, asset),
+        _ => word(blocked.status(status)),
+    }
 }
 
 const DONE: &str = "the change was made, but the account cannot be read";

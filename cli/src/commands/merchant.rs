@@ -7,14 +7,14 @@ use clap::Args;
 use serde_json::{Value, json};
 use tributary_client::{AccountStatus, Balance, Client, MerchantReport, MerchantTotals, Unsettled};
 
+use super::currency;
 use super::verify::{Proof, write};
-use super::{currency, word};
 use crate::exit::tell;
 use crate::names::{Found, Name, find_merchant, labels, profile};
 use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line, quoted};
 use crate::times::{Period, iso};
 use tributary_reports::texts::shown_reference;
-use tributary_reports::{Line, Term, sum_lines};
+use tributary_reports::{Blocked, Line, Term, sum_lines};
 
 const COLUMNS: &[&str] = &[
     "chain",
@@ -84,8 +84,9 @@ pub async fn run(
     let (mut rows, in_flight) = chains(client, &report);
     let merchant = &report.merchant.value;
     let totals = MerchantTotals::of(merchant);
+    let blocked = Blocked::read(client, found.id).await?;
     let first = json!({
-        "merchant": merchant,
+        "merchant": blocked.merchant(merchant),
         "net": totals.net(),
         "height": report.merchant.height,
         "time_ms": report.merchant.time,
@@ -98,9 +99,10 @@ pub async fn run(
         "paid_in": totals.paid_in,
         "on_its_way": report.on_its_way(),
         "time_iso": iso(report.merchant.time),
-        "available": report.available(),
+        "available": blocked.available(report.available()),
         "float": report.float(),
     });
+    blocked.add_to(&mut more);
     profile::extend_json(&mut more, found.id, &profile);
     if arguments.history.is_some() || arguments.period.is_given() {
         let lines = history(client, root, &found, arguments).await?;
@@ -117,7 +119,7 @@ pub async fn run(
     }
     if format == Format::Table {
         profile::print_head(&profile)?;
-        explain(client, name, &report)?;
+        explain(client, name, &report, blocked)?;
     }
     print(format, &rows, &Extended { first, more })
 }
@@ -149,19 +151,24 @@ async fn history(
     Ok(lines)
 }
 
-fn explain(client: &Client, name: &str, report: &MerchantReport) -> Result<()> {
+fn explain(client: &Client, name: &str, report: &MerchantReport, blocked: Blocked) -> Result<()> {
     let (at, merchant) = (&report.merchant, &report.merchant.value);
     let money = |minor: Balance| client.money(minor, merchant.asset);
-    print_line!("{name} ({}), {}", merchant.account, word(merchant.status))?;
+    print_line!(
+        "{name} ({}), {}",
+        merchant.account,
+        blocked.describe(merchant.status, client, merchant.asset)
+    )?;
     print_line!("as of block {} of chain {}, {}\n", at.height, at.chain, iso(at.time))?;
     let mut lines =
         Vec::from(Term::of_totals(&MerchantTotals::of(merchant)).map(|it| it.line(money)));
     lines.push(("= balance", money(merchant.balance), ""));
     let when = match merchant.status {
+        _ if blocked.0.is_blocked => "until the regulator lifts its block",
         AccountStatus::Frozen => "can be withdrawn once the merchant is reopened",
         _ => "can be withdrawn now",
     };
-    lines.push(("  available", money(report.available()), when));
+    lines.push(("  available", money(blocked.available(report.available())), when));
     let target = money(merchant.float.target.into());
     let remark = format!("on the user chains for refunds; the target is {target} on each");
     if !report.float().is_zero() || !merchant.float.target.is_zero() {

@@ -8,11 +8,12 @@ use serde_json::json;
 use tributary_client::{Client, MerchantFunds, MerchantTotals, MerchantView};
 use tributary_database::names::Change;
 use tributary_loadtest::is_loadtest_name;
+use tributary_reports::Blocked;
 
+use super::currency;
 use super::manage::{self, MerchantChange};
 use super::merchant::{self, MerchantArguments};
 use super::statement::{self, StatementArguments};
-use super::{currency, word};
 use crate::names::profile::{self, UpdateArguments};
 use crate::names::{Name, customers, find_merchant, labels};
 use crate::output::{Extended, Format, Rows, cells, print};
@@ -133,21 +134,22 @@ pub async fn list(
     let in_table = &IN_TABLE[..IN_TABLE.len() - usize::from(has_none)];
     let (mut rows, mut documents) =
         (Rows::new(COLUMNS).in_table(in_table).titled(TITLES), Vec::new());
-    for merchant in &merchants {
+    for (merchant, blocked) in merchants.iter().zip(Blocked::read_all(client, &ids).await?) {
         let totals @ MerchantTotals { received, refunded, paid_out, paid_in, .. } =
             MerchantTotals::of(merchant);
-        let available = MerchantFunds::of(merchant).available;
+        let available = blocked.available(MerchantFunds::of(merchant).available);
         let money = |minor| client.money(minor, merchant.asset);
         let currency = currency(client, merchant.asset);
         let institution = labels.institution(merchant.account.institution()).await;
-        let more = json!({
+        let mut more = json!({
             "currency": currency,
             "paid_out": paid_out,
             "paid_in": paid_in,
             "institution": institution,
             "display_name": display_name(merchant),
         });
-        documents.push(Extended { first: merchant, more });
+        blocked.add_to(&mut more);
+        documents.push(Extended { first: blocked.merchant(merchant), more });
         let name = match format {
             Format::Table => labels.of_merchant(merchant.account, merchant.name).await,
             _ => merchant.name.to_string(),
@@ -161,7 +163,7 @@ pub async fn list(
             currency,
             money(paid_out),
             money(paid_in),
-            word(merchant.status),
+            manage::status_cell(client, merchant.status, blocked, merchant.asset, format),
             institution,
             merchant.account.to_string(),
             display_name(merchant).cloned(),

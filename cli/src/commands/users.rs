@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
-use tributary_reports::{PaymentWords, PresentPayment, texts};
+use tributary_reports::{Blocked, PaymentWords, PresentPayment, texts};
 
 use super::levels::{self, LevelCommand};
 use super::manage::{self, AccountChange};
@@ -112,16 +112,19 @@ async fn show(
     let (rows, entries) = history(client, root, &customer, entries, format).await?;
     let (account, chain) = (&found.value, found.chain);
     let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
+    let blocked = Blocked::read(client, id).await?;
+    let funds = holds.map(|holds| (holds.held, blocked.available(holds.available)));
     let profile = profile::read(client, root, id).await;
     let (lines, compliance) = levels::describe(client, &customer).await?.unzip();
     if format == Format::Table {
         profile::print_head(&profile)?;
-        print_line!("{name} ({id}), {}", word(account.status))?;
+        print_line!("{name} ({id}), {}", word(blocked.status(account.status)))?;
         let (balance, time) = (client.money(account.balance, account.asset), iso(found.time));
         print_line!("balance {balance} as of block {} of chain {chain}, {time}", found.height)?;
-        if let Some(holds) = holds.as_ref().filter(|holds| !holds.held.is_zero()) {
-            let held = client.money(holds.held, account.asset);
-            print_line!("held {held}, available {}", client.money(holds.available, account.asset))?;
+        if let Some((held, available)) = funds.filter(|it| !it.0.is_zero() || !blocked.is_nothing())
+        {
+            let held = client.money(held, account.asset);
+            print_line!("held {held}, available {}", client.money(available, account.asset))?;
         }
         for line in lines.into_iter().flatten() {
             print_line!("{line}")?;
@@ -134,15 +137,16 @@ async fn show(
         "chain": chain,
         "height": found.height,
         "asset": currency(client, account.asset),
-        "status": account.status,
+        "status": blocked.status(account.status),
         "balance": account.balance,
         "debits": account.debits,
         "credits": account.credits,
         "history": entries,
     });
-    let (held, available) = holds.map(|holds| (holds.held, holds.available)).unzip();
+    let (held, available) = funds.unzip();
     let currency = currency(client, account.asset);
     let mut more = json!({ "currency": currency, "held": held, "available": available });
+    blocked.add_to(&mut more);
     profile::extend_json(&mut more, id, &profile);
     if let Some(compliance) = compliance {
         more["compliance"] = compliance;

@@ -1,5 +1,6 @@
 //! Layer 6: names, times, statements, status and proposals, as command line and gateway show them.
 
+mod blocked;
 mod cell;
 pub mod charter;
 pub mod clearing;
@@ -28,6 +29,7 @@ pub mod withdrawals;
 mod words;
 mod xml;
 
+pub use blocked::Blocked;
 pub use cell::Cell;
 pub use compat::{payment_type, totals_lines};
 pub use institutions::InstitutionNames;

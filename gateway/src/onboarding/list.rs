@@ -3,9 +3,11 @@
 use serde::Serialize;
 use tributary_client::{AccountId, AccountName, AccountStatus, AssetCode, AssetId, Balance};
 use tributary_database::names::Filter;
+use tributary_reports::Blocked;
 use tributary_reports::customers::{self, CustomerCursor, ListError};
 use utoipa::ToSchema;
 
+use super::Blocks;
 use super::texts::AccountTexts;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
@@ -39,6 +41,11 @@ pub struct ListedCustomer {
     /// `open`, `frozen` or `closed`.
     #[schema(value_type = String)]
     pub status: AccountStatus,
+    #[serde(skip)]
+    pub blocked: Blocked,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub blocks: Blocks,
     /// In minor units, with what is held.
     #[schema(value_type = String)]
     pub balance: Balance,
@@ -83,13 +90,17 @@ pub(crate) async fn filtered_customers(
         ListError::OtherCursor => Code::InvalidRequest.because(error).at("cursor"),
     })?;
     let mut data = Vec::new();
-    for (account, profile) in &page.customers {
+    let ids: Vec<_> = page.customers.iter().map(|it| it.0.account).collect();
+    let all_blocked = Blocked::read_all(&caller.client(), &ids).await?;
+    for ((account, profile), blocked) in page.customers.iter().zip(all_blocked) {
         data.push(ListedCustomer {
             id: account.account,
             name: profile.name,
             asset: account.asset,
             currency: caller.currency(account.asset).await?,
-            status: account.status,
+            status: blocked.status(account.status),
+            blocked,
+            blocks: Blocks::of(caller, blocked),
             balance: account.balance,
             texts: AccountTexts::of(
                 account.account,

@@ -10,6 +10,7 @@ use tributary_client::{
     PublicKey,
 };
 use tributary_database::texts::Metadata;
+use tributary_reports::Blocked;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -21,7 +22,7 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
 use crate::onboarding::{
-    AccountTexts, CustomerList, Opened, Opening, StatusOfAccount, change_of, change_status,
+    AccountTexts, Blocks, CustomerList, Opened, Opening, StatusOfAccount, change_of, change_status,
     change_texts, erase, filter_of, filtered_customers, own_account, profile_of,
 };
 use crate::problem::Problem;
@@ -101,11 +102,15 @@ pub struct Customer {
     /// `open`, `frozen` or `closed`.
     #[schema(value_type = String)]
     status: AccountStatus,
+    #[serde(flatten)]
+    #[schema(inline)]
+    blocks: Blocks,
     /// In minor units, with what is held.
     #[schema(value_type = String)]
     balance: Balance,
     #[schema(value_type = String)]
     held: Amount,
+    /// The balance without what is held, and without what a regulator has blocked.
     #[schema(value_type = String)]
     available: Balance,
     /// Absent if it is erased, or the account was opened without this database.
@@ -179,13 +184,15 @@ pub async fn get_customer(
     let (currency, balance) = (caller.currency(account.asset).await?, available.plus(held.into()));
     let profile = profile_of(&caller, id).await;
     let (texts, name) = (AccountTexts::of(id, profile.as_ref()), profile.and_then(|it| it.name));
+    let blocked = Blocked::read(&client, id).await?;
     Ok(Json(Customer {
         id,
         currency,
-        status: account.status,
+        status: blocked.status(account.status),
+        blocks: Blocks::of(&caller, blocked),
         balance,
         held,
-        available,
+        available: blocked.available(available),
         name,
         texts,
     }))

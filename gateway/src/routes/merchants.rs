@@ -11,6 +11,7 @@ use tributary_client::{
 };
 use tributary_database::names::{Change, Profile};
 use tributary_database::texts::Metadata;
+use tributary_reports::Blocked;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -24,8 +25,8 @@ use crate::catalogue::Code;
 use crate::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
 use crate::limits::PAGE_ENTRIES_MAX;
 use crate::onboarding::{
-    AccountTexts, Opened, Opening, StatusOfAccount, change_of, change_status, change_texts, erase,
-    filter_of, own_account, profile_of,
+    AccountTexts, Blocks, Opened, Opening, StatusOfAccount, change_of, change_status, change_texts,
+    erase, filter_of, own_account, profile_of,
 };
 use crate::problem::Problem;
 
@@ -99,7 +100,11 @@ pub struct Merchant {
     /// `open`, `frozen` or `closed`.
     #[schema(value_type = String)]
     status: AccountStatus,
-    /// What is settled: `received` − `refunded` − `paid_out` + `paid_in`. It is `available` + `float`.
+    #[serde(flatten)]
+    #[schema(inline)]
+    blocks: Blocks,
+    /// What is settled: `received` − `refunded` − `paid_out` + `paid_in`. It is `available` + `float`,
+    /// unless a regulator has blocked money.
     #[schema(value_type = String)]
     balance: Balance,
     /// What can be withdrawn or transferred now, unless the merchant is frozen.
@@ -200,7 +205,8 @@ pub async fn get_merchant(
     let id = caller.readable_merchant(merchant).await.map_err(in_path)?;
     let report = caller.client().merchant(id).await?.ok_or_else(no_such_account)?;
     let profile = profile_of(&caller, id).await.map(|it| named(it, &report.merchant.value));
-    let settled = shown(&caller, &report.merchant.value, profile).await?;
+    let blocked = Blocked::read(&caller.client(), id).await?;
+    let settled = shown(&caller, &report.merchant.value, blocked, profile).await?;
     Ok(Json(Merchant { on_its_way: Some(report.on_its_way()), ..settled }))
 }
 
@@ -232,12 +238,13 @@ pub async fn list_merchants(
     let profiles = caller.api.profiles(&ids).await;
     let profiles = if filter.is_empty() { profiles.ok() } else { Some(profiles?) };
     let (mut data, mut next) = (Vec::new(), None);
-    for (count, view) in (1..).zip(&views) {
+    let all_blocked = Blocked::read_all(&caller.client(), &ids).await?;
+    for ((count, view), blocked) in (1..).zip(&views).zip(all_blocked) {
         let profile = profiles
             .as_ref()
             .map(|all| named(all.get(view.account).cloned().unwrap_or_default(), view));
         if profile.as_ref().is_none_or(|it| filter.matches(it)) {
-            data.push(shown(&caller, view, profile).await?);
+            data.push(shown(&caller, view, blocked, profile).await?);
         }
         if data.len() == limit || count == looked_at {
             next = Some(with_cursor(&uri, &(skipped as usize + count).to_string()));
@@ -364,6 +371,7 @@ const fn named(mut profile: Profile, view: &MerchantView) -> Profile {
 async fn shown(
     caller: &Caller,
     view: &MerchantView,
+    blocked: Blocked,
     profile: Option<Profile>,
 ) -> Result<Merchant, Problem> {
     let MerchantView { account: id, name, status, balance, .. } = *view;
@@ -374,9 +382,10 @@ async fn shown(
         id,
         name,
         currency,
-        status,
+        status: blocked.status(status),
+        blocks: Blocks::of(caller, blocked),
         balance,
-        available,
+        available: blocked.available(available),
         float,
         on_its_way: None,
         received,

@@ -9,8 +9,9 @@ use tributary_client::Client;
 use tributary_database::names::Filter;
 use tributary_database::texts::parse_pair;
 use tributary_reports::customers::{self, CustomerCursor};
-use tributary_reports::{currency, word};
+use tributary_reports::{Blocked, currency};
 
+use crate::commands::manage::status_cell;
 use crate::exit::tell;
 use crate::names::customers::book;
 use crate::names::profile;
@@ -53,13 +54,16 @@ pub async fn run(
         if let Some(error) = page.texts_missing {
             tell(&format!("warning: names are missing: {error}"));
         }
-        for (account, profile) in page.customers {
+        let ids: Vec<_> = page.customers.iter().map(|it| it.0.account).collect();
+        let all_blocked = Blocked::read_all(client, &ids).await?;
+        for ((account, profile), blocked) in page.customers.into_iter().zip(all_blocked) {
             let (id, status, currency) =
-                (account.account, word(account.status), currency(client, account.asset));
+                (account.account, blocked.status(account.status), currency(client, account.asset));
             let mut document = json!({
                 "account": id, "name": profile.name, "status": status, "balance": account.balance,
                 "currency": currency,
             });
+            blocked.add_to(&mut document);
             profile::extend_json(&mut document, id, &profile);
             documents.push(document);
             let (name, balance) = (
@@ -69,7 +73,7 @@ pub async fn run(
             rows.push(cells![
                 name,
                 profile.display_name,
-                status,
+                status_cell(client, status, blocked, account.asset, format),
                 balance,
                 currency,
                 id.to_string()

@@ -1,17 +1,20 @@
 //! Submits, lists and proves the orders of regulators.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 use tributary_chain::Action;
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::proof::OutcomeProof;
 use tributary_types::{AccountId, Amount, ChainId, PaymentId};
 
-use super::{Compliance, ExecutedOrder, OTHER_ANSWER, SignedOrder};
+use super::{Compliance, ExecutedOrder, OTHER_ANSWER, Restriction, SignedOrder};
 use crate::{AskError, ChannelWaitError, OperationError, operation};
 
 const FLOATS_POLL: Duration = Duration::from_millis(50);
+const READS_AT_ONCE_MAX: usize = 64;
 
 impl Compliance<'_> {
     /// Has an order executed. Any institution can submit it, and the same order again has no effect. `Ok` means
@@ -82,6 +85,42 @@ impl Compliance<'_> {
             ComplianceAnswer::Orders(page) => Ok(oldest_first(page.orders)),
             _ => Err(OTHER_ANSWER),
         }
+    }
+
+    /// What the orders in force come to, for each of these accounts. A chain that runs a release
+    /// without orders has none.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain of an account does not answer.
+    pub async fn restrictions(self, accounts: &[AccountId]) -> Result<Vec<Restriction>, AskError> {
+        let read = self.client.following(|client| async move {
+            client.compliance().possibly_restricted(accounts).await
+        });
+        let mut found = BTreeMap::new();
+        for some in read.await?.chunks(READS_AT_ONCE_MAX) {
+            let reads: Vec<_> = some.iter().map(|it| self.account(*it)).collect();
+            for (account, read) in some.iter().zip(try_join_all(reads).await?) {
+                found.extend(read.map(|it| (*account, it.restriction)));
+            }
+        }
+        Ok(accounts.iter().map(|it| found.get(it).copied().unwrap_or_default()).collect())
+    }
+
+    /// Most chains have at most one page of orders, which saves a read for each account.
+    async fn possibly_restricted(self, accounts: &[AccountId]) -> Result<Vec<AccountId>, AskError> {
+        let chains: BTreeSet<_> = accounts.iter().map(|it| self.client.chain_of(*it)).collect();
+        let mut named = BTreeSet::new();
+        for chain in chains {
+            match self.ask(chain, ComplianceQuery::Orders { from: None }).await {
+                Ok(ComplianceAnswer::Orders(page)) if page.next.is_none() => {
+                    named.extend(page.orders.iter().map(|it| it.order.account));
+                }
+                Ok(_) => return Ok(accounts.to_vec()),
+                Err(AskError::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(accounts.iter().copied().filter(|it| named.contains(it)).collect())
     }
 
     /// The proof that a chain has executed the order. It has the order and its signatures. `None` if that
