@@ -40,7 +40,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let texts = [
         r#"respond-async, note="a, \"b"; c=d, Wait = "10";e"#,
         "120",
-        "payment.committed,hold.expired",
+        "payment.committed,hold.expired,withdrawal.*",
         "wd_tacc1qyqz5qqqq79w0exkl9uganyuas9rvaec_5f0c0123456789ab",
         "Sun, 01 Mar 2026 09:30:07 GMT",
         "Sunday, 01-Mar-26 09:30:07 GMT",

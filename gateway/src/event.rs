@@ -1,7 +1,9 @@
 //! An event as the API shows it, and the wait for new ones. Pages, streams and webhooks share both.
 //!
-//! The events of payments come from the blocks. The expiries of holds come from the index, and never
-//! hold the others back.
+//! The events of payments come from the blocks. The expiries of holds come from the index, and the
+//! steps of withdrawals from the database. Neither holds the others back.
+
+mod withdrawals;
 
 use std::time::Duration;
 
@@ -32,10 +34,11 @@ const INDEX_WAIT_MAX: Duration = Duration::from_secs(3);
 pub struct Event {
     /// The same whenever and wherever it is read.
     pub id: String,
-    /// `payment.` and the payment's status, or `hold.expired`.
+    /// `payment.` and the payment's status, `hold.expired`, or `withdrawal.` and `requested`, `sent`,
+    /// `owed` or `returned`. The `data` of a withdrawal's event is its `redeem`.
     #[schema(example = "payment.committed")]
     pub r#type: String,
-    /// The time of its block, or the end of the hold.
+    /// The time of its block, the end of the hold, or the time of the withdrawal's step.
     #[schema(format = DateTime)]
     timestamp: String,
     #[schema(value_type = u32)]
@@ -64,7 +67,7 @@ pub struct Page {
     pub has_more: bool,
     /// Those between this page and the next.
     pub restores: Vec<Epoch>,
-    /// `None` unless expiries are asked for. After an error, a later page has them.
+    /// `None` unless expiries are asked for, or the database has failed. After an error, a later page has them.
     pub index: Option<Result<Coverage, IndexError>>,
 }
 
@@ -92,10 +95,16 @@ pub async fn page(
         }));
     }
     let blocks = Box::pin(client.events(filter, &after.chains, read_count)).await?;
-    let has_more = blocks.has_more || expired.len() == PAGE_ENTRIES_MAX;
+    let mut has_more = blocks.has_more || expired.len() == PAGE_ENTRIES_MAX;
     let payments = entries_of(client, &blocks.entries).await?;
     let mut entries = merged(payments, expired, blocks.has_more).into_iter();
     let mut events = Vec::new();
+    if types.has_withdrawals() {
+        match Box::pin(withdrawals::read(api, client, selection, &mut next, count)).await? {
+            Ok((steps, has_more_steps)) => (events, has_more) = (steps, has_more || has_more_steps),
+            Err(error) => index = Some(Err(error.into())),
+        }
+    }
     while events.len() < count
         && let Some(entry) = entries.next()
     {

@@ -4,27 +4,34 @@ use std::fmt;
 use std::str::FromStr;
 
 use tributary_database::index::Entry;
+use tributary_database::withdrawals::WithdrawalStep;
 use tributary_reports::index::IndexError;
 
 use crate::api::Api;
 use crate::payment::Status;
 use crate::problem::Problem;
 
-/// The first five are in the order of [`Status`].
-const NAMES: [&str; 6] = [
+/// The first five are in the order of [`Status`], and the last four in that of [`WithdrawalStep`].
+const NAMES: [&str; 10] = [
     "payment.committed",
     "payment.pending",
     "payment.refused",
     "payment.held",
     "payment.voided",
     "hold.expired",
+    "withdrawal.requested",
+    "withdrawal.sent",
+    "withdrawal.owed",
+    "withdrawal.returned",
 ];
 const EXPIRED: usize = 5;
 const ALL_PAYMENTS: &str = "payment.*";
+const ALL_WITHDRAWALS: &str = "withdrawal.*";
+const WITHDRAWAL_BITS: u16 = 0b1111 << (EXPIRED + 1);
 
 /// One bit for each name. The default has those of payments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EventTypes(u8);
+pub struct EventTypes(u16);
 
 impl EventTypes {
     pub fn of(names: &[String]) -> Result<Self, String> {
@@ -37,6 +44,15 @@ impl EventTypes {
 
     pub(crate) const fn has_expiries(self) -> bool {
         self.has(EXPIRED)
+    }
+
+    pub(crate) const fn has_withdrawals(self) -> bool {
+        self.0 & WITHDRAWAL_BITS != 0
+    }
+
+    pub(crate) fn name_of_step(self, step: WithdrawalStep) -> Option<&'static str> {
+        let place = EXPIRED + step as usize;
+        self.has(place).then_some(NAMES[place])
     }
 
     /// The type of an event, if it is one of these.
@@ -53,7 +69,11 @@ impl EventTypes {
         match NAMES.iter().position(|it| *it == name) {
             Some(place) => Ok(Self(self.0 | (1 << place))),
             None if name == ALL_PAYMENTS => Ok(Self(self.0 | Self::default().0)),
-            None => Err(format!("`{name}` is not one of {ALL_PAYMENTS}, {}", NAMES.join(", "))),
+            None if name == ALL_WITHDRAWALS => Ok(Self(self.0 | WITHDRAWAL_BITS)),
+            None => Err(format!(
+                "`{name}` is not one of {ALL_PAYMENTS}, {ALL_WITHDRAWALS}, {}",
+                NAMES.join(", ")
+            )),
         }
     }
 }

@@ -19,8 +19,8 @@ use crate::feed_cursor::FeedCursor;
 use crate::limits::{JOURNAL_READ_INTERVAL, STREAM_PAGE_EVENTS};
 use crate::texts::FEED_WAIT;
 
-/// How often a feed looks for expiries while no block is new.
-const EXPIRY_READ_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a feed looks for expiries and withdrawals while no block is new.
+const DATABASE_READ_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Feed {
     /// It has a meaning only for payments.
@@ -90,7 +90,8 @@ impl Feed {
             Cursor::Payments(after) => {
                 let Selection { filter, types, .. } = self.selection;
                 api.newest.may_be_after(client, &after.chains, filter.chain).await
-                    || types.has_expiries() && self.last_read.elapsed() >= EXPIRY_READ_INTERVAL
+                    || (types.has_expiries() || types.has_withdrawals())
+                        && self.last_read.elapsed() >= DATABASE_READ_INTERVAL
             }
             Cursor::Alerts(_) => {
                 tokio::time::sleep(FETCH_INTERVAL).await;
@@ -119,7 +120,7 @@ impl Feed {
                 .await?;
                 (*after, self.has_more) = (page.next, page.has_more);
                 if let Some(Err(error)) = page.index {
-                    tracing::debug!("the expiries of holds come later: {error}");
+                    tracing::debug!("the events from the database come later: {error}");
                 }
                 let lacks_texts = page.events.iter().any(Event::lacks_texts);
                 let events = page.events.into_iter().map(Message::from).collect();

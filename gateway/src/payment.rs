@@ -102,6 +102,9 @@ pub struct Payment {
     /// In the reply to a submission: an earlier one made the payment, and this one paid nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replayed: Option<bool>,
+    /// In the reply to a submission, for people: a name without a type belongs to both a customer and a merchant.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<&'static str>,
     /// When one is read by its id: `true` if another institution has sent it. It then says nothing about
     /// a payment that you have sent under this id.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -123,6 +126,10 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub exchange_of: Option<PaymentId>,
+    /// The id of the withdrawal that this payment has booked or returned. `/v1/withdrawals/{id}` tells
+    /// whether the bank has the money. It can be absent with `texts_missing`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub withdrawal: Option<String>,
     /// For a fee that a policy has taken: its payment or hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -219,12 +226,14 @@ impl Payment {
             payee_details: None,
             amount_refunded: None,
             replayed: None,
+            warning: None,
             is_foreign: None,
             time: None,
             refund_of: None,
             capture_of: None,
             leg_of: None,
             exchange_of: None,
+            withdrawal: None,
             fee_of: None,
             seized_by: None,
             fees: None,
@@ -277,6 +286,7 @@ impl Payment {
         self.reference_text = texts.reference_text;
         self.description = texts.description;
         self.metadata = texts.metadata;
+        self.withdrawal = texts.withdrawal.map(|it| it.id).or(self.withdrawal.take());
         self.texts_erased = texts.is_erased.then_some(true);
         self.texts_missing = texts.is_missing.then_some(true);
     }

@@ -5,8 +5,10 @@ use std::str::FromStr;
 
 use futures_util::future::join_all;
 use tributary_client::{AskError, ChainId, Client, EventCursor, InvalidCursor, TimeMs, wall_clock};
+use tributary_database::withdrawals::EventPlace;
 
 use crate::chain_watch::ChainWatch;
+use crate::event_types::EventTypes;
 use crate::feed_cursor::FeedCursor;
 
 /// Its text is the `id` of a stream's first frame: the cursor's, then `~` and the time if it has one.
@@ -50,6 +52,28 @@ impl StreamStart {
         start
     }
 
+    /// A withdrawal is sent without a block, so the blocks cannot tell where its events begin.
+    pub(crate) fn for_types(mut self, types: EventTypes, is_now: bool) -> Self {
+        let time = is_now.then(wall_clock).or(self.others_from).filter(|_| types.has_withdrawals());
+        self.cursor.withdrawals = self.cursor.withdrawals.or(time.map(EventPlace::before));
+        self
+    }
+
+    /// Where a reader of these types begins. `None` is now.
+    pub(crate) async fn resolve(
+        start: Option<Self>,
+        client: &Client,
+        only: Option<ChainId>,
+        types: EventTypes,
+    ) -> Result<FeedCursor, AskError> {
+        match start {
+            Some(start) => start.for_types(types, false).cursor(client, only).await,
+            None => Ok(Self::after(client.event_cursor(only, None).await?.into())
+                .for_types(types, true)
+                .cursor),
+        }
+    }
+
     pub(crate) async fn cursor(
         &self,
         client: &Client,
@@ -60,7 +84,7 @@ impl StreamStart {
             None => EventCursor::default(),
         };
         chains.update(&self.cursor.chains);
-        Ok(FeedCursor { chains, expiries: self.cursor.expiries })
+        Ok(FeedCursor { chains, ..self.cursor })
     }
 }
 
@@ -104,7 +128,7 @@ mod tests {
             let start = StreamStart::of([seen("1_1.7.0"), second], TimeMs::new(5_000));
             assert_eq!((&*start.to_string(), text.parse()), (text, Ok(start)));
         }
-        for wrong in ["~5", "1~", "1~5~5", "1~-5"] {
+        for wrong in ["~5", "1~", "1~5~5", "1~-5", "1_w", "1_w-1", "1_w1_h1"] {
             assert_eq!(wrong.parse::<StreamStart>(), Err(InvalidCursor), "{wrong}");
         }
     }

@@ -154,6 +154,10 @@ pub fn tell_of(texts: &Texts, format: Format) {
     for (key, value) in texts.metadata.iter().flat_map(|it| it.iter()) {
         tell(&printable(&format!("Metadata: {key}={value}")));
     }
+    if let Some(it) = &texts.withdrawal {
+        let state = if it.is_owed { "owed to the account" } else { it.state.as_str() };
+        tell(&format!("The withdrawal {} is {state}.", it.id));
+    }
     if texts.is_erased {
         tell("Texts of it were erased.");
     }

@@ -9,7 +9,7 @@ use sqlx::{AnyConnection, AssertSqlSafe, Executor as _, SqlSafeStr as _};
 
 use crate::error::{Error, Result};
 
-pub(crate) const MIGRATIONS: [(&str, &str); 11] = [
+pub(crate) const MIGRATIONS: [(&str, &str); 12] = [
     ("base", include_str!("../migrations/1-base.sql")),
     ("names", include_str!("../migrations/2-names.sql")),
     ("texts", include_str!("../migrations/3-texts.sql")),
@@ -21,6 +21,7 @@ pub(crate) const MIGRATIONS: [(&str, &str); 11] = [
     ("screening", include_str!("../migrations/9-screening.sql")),
     ("alerts", include_str!("../migrations/10-alerts.sql")),
     ("between institutions", include_str!("../migrations/11-between-institutions.sql")),
+    ("withdrawal events", include_str!("../migrations/12-withdrawal-events.sql")),
 ];
 
 /// The server ends the session of a client that vanishes during a migration, and nobody queues behind

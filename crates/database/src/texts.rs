@@ -18,6 +18,7 @@ pub use self::references::{ReferenceKey, ReferenceText, inline_text};
 pub use self::spool::{SPOOL_BYTES_MAX, Spool};
 pub use self::values::{Description, Metadata, parse_pair};
 use crate::sql::{Sql, ToValue, sql};
+use crate::withdrawals::WithdrawalLink;
 use crate::{Database, Result};
 
 /// Every transaction that writes texts takes this lock, so that none passes an erasure.
@@ -33,6 +34,8 @@ pub struct Texts {
     pub is_erased: bool,
     /// The database has not answered, so the payment may have further texts.
     pub is_missing: bool,
+    /// The withdrawal that the payment has booked or returned. No erasure removes it.
+    pub withdrawal: Option<WithdrawalLink>,
 }
 
 /// A payment, as far as its texts depend on it. The id is not enough, because different payments can
@@ -93,6 +96,7 @@ impl Database {
         for (subjects, texts) in parts {
             self.read_references(subjects, texts).await?;
             self.read_attached(subjects, texts).await?;
+            self.read_withdrawal_links(subjects, texts).await?;
         }
         Ok(all)
     }

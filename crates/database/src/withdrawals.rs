@@ -3,15 +3,22 @@
 //! A row also has the payments that the ledger had when it was last asked. They select rows for
 //! lists, and show what a restore of the cluster has lost. They never count as paid.
 
+mod bookings;
+mod events;
+
 use serde::{Deserialize, Serialize};
 use tributary_types::{AccountId, Amount, AssetId, PaymentId, Reference, TimeMs};
 
+pub use self::bookings::WithdrawalLink;
+pub use self::events::{EventPlace, WithdrawalEvent, WithdrawalStep};
 use crate::sql::{Row, Sql, sql};
 use crate::{Database, Error, Result};
 
 const SELECT: &str = "SELECT id, account, amount, asset, reference, requested, state, sent, \
-                      bank_reference, first_payment, payment, return_payment, is_recovered \
-                      FROM withdrawals";
+                      bank_reference, first_payment, payment, return_payment, is_recovered, \
+                      is_returning, refused";
+/// How many columns [`SELECT`] has.
+const COLUMNS: usize = 15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -44,6 +51,10 @@ pub struct WithdrawalRow {
     pub first_payment: Option<PaymentId>,
     pub payment: Option<PaymentId>,
     pub return_payment: Option<PaymentId>,
+    /// A return has begun. The mark is never cleared, because that return may still execute.
+    pub is_returning: bool,
+    /// When the ledger first refused its return.
+    pub refused: Option<TimeMs>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -51,6 +62,7 @@ pub struct WithdrawalSelection {
     pub account: Option<AccountId>,
     pub state: Option<WithdrawalState>,
     pub booked_since: Option<TimeMs>,
+    pub only_owed: bool,
     /// The time of request and the id of the last row of the page before.
     pub after: Option<(TimeMs, String)>,
 }
@@ -106,7 +118,8 @@ impl Database {
     ) -> Result<bool> {
         let changed = sql!(
             "UPDATE withdrawals SET amount = ?, asset = ?, reference = ?, state = ?, \
-             first_payment = ?, payment = ?, return_payment = ?, booked = ? \
+             first_payment = ?, payment = ?, return_payment = ?, booked = ?, \
+             refused = COALESCE(refused, ?) \
              WHERE id = ? AND requested = ? AND state IS NOT DISTINCT FROM ? \
              AND payment IS NOT DISTINCT FROM ?",
             new.content.amount,
@@ -117,6 +130,7 @@ impl Database {
             new.payment,
             new.return_payment,
             new.payment.max(new.return_payment).map(|id| id.time()),
+            new.refused,
             old.id,
             old.requested,
             old.state.map(WithdrawalState::as_str),
@@ -152,7 +166,7 @@ impl Database {
     }
 
     pub async fn withdrawal(&self, id: &str) -> Result<Option<WithdrawalRow>> {
-        let row = self.row(Sql::new(SELECT).and(sql!("WHERE id = ?", id))).await?;
+        let row = self.row(Sql::new(SELECT).and(sql!("FROM withdrawals WHERE id = ?", id))).await?;
         row.as_ref().map(read).transpose()
     }
 
@@ -163,7 +177,10 @@ impl Database {
         limit: u32,
     ) -> Result<Vec<WithdrawalRow>> {
         let parts = [
-            Some(sql!("WHERE state IS NOT NULL")),
+            Some(sql!("FROM withdrawals WHERE state IS NOT NULL")),
+            wanted
+                .only_owed
+                .then(|| sql!("AND is_returning = 1 AND state IN ('requested', 'sent')")),
             wanted.account.map(|it| sql!("AND account = ?", it)),
             wanted.state.map(|it| sql!("AND state = ?", it.as_str())),
             wanted.booked_since.map(|it| sql!("AND booked >= ?", it)),
@@ -193,5 +210,7 @@ fn read(row: &Row) -> Result<WithdrawalRow> {
         first_payment: row.optional(9)?,
         payment: row.optional(10)?,
         return_payment: row.optional(11)?,
+        is_returning: row.optional(13)?.unwrap_or(false),
+        refused: row.optional(14)?,
     })
 }

@@ -68,11 +68,11 @@ impl Line {
     ];
 
     /// The last columns of a statement.
-    pub const LAST_COLUMNS: [&str; Self::TEXT_COLUMNS.len() + Self::EXCHANGE_COLUMNS.len()] = {
-        let mut all = [""; _];
-        let (texts, exchange) = all.split_at_mut(Self::TEXT_COLUMNS.len());
+    pub const LAST_COLUMNS: [&str; Self::TEXT_COLUMNS.len() + Self::EXCHANGE_COLUMNS.len() + 1] = {
+        let mut all = ["withdrawal"; _];
+        let (texts, rest) = all.split_at_mut(Self::TEXT_COLUMNS.len());
         texts.copy_from_slice(&Self::TEXT_COLUMNS);
-        exchange.copy_from_slice(&Self::EXCHANGE_COLUMNS);
+        rest.split_at_mut(Self::EXCHANGE_COLUMNS.len()).0.copy_from_slice(&Self::EXCHANGE_COLUMNS);
         all
     };
 
@@ -150,6 +150,7 @@ impl Line {
             end.map(|it| it.currency.as_str()),
             end.map(|it| it.label.as_str()),
             end.map(|it| it.account.to_string()),
+            self.texts.withdrawal.as_ref().map(|it| it.id.as_str()),
         ]);
         all
     }

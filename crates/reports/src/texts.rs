@@ -57,12 +57,15 @@ pub fn named_cells(texts: &Texts) -> impl Iterator<Item = (&'static str, Cell)> 
     COLUMNS.into_iter().zip(cells)
 }
 
-/// Adds a field for each of [`COLUMNS`].
+/// Adds a field for each of [`COLUMNS`], and `withdrawal` for a booking of one.
 pub fn add_to(object: &mut Value, texts: &Texts) {
     object["reference_text"] = json!(texts.reference_text);
     object["description"] = json!(texts.description);
     object["metadata"] = json!(texts.metadata);
     object["texts"] = json!(state(texts));
+    if let Some(withdrawal) = &texts.withdrawal {
+        object["withdrawal"] = json!(withdrawal.id);
+    }
 }
 
 fn state(texts: &Texts) -> Option<&'static str> {

@@ -6,8 +6,10 @@
 //!
 //! Both payments have keys that follow from the withdrawal's id, and the chain keeps them for 400
 //! days. So the ledger alone says what is paid, and pays each once, whatever the database has. The
-//! database adds which withdrawals exist, and which were sent.
+//! database adds which withdrawals exist, and which were sent. From the beginning of a return until its
+//! `issue` commits, a withdrawal is *owed* to its account.
 
+mod follow;
 mod id;
 mod read;
 mod steps;
@@ -16,7 +18,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 use tributary_client::{
-    AccountId, Amount, AskError, AssetId, Client, PayError, Payment, PaymentId, Reference, TimeMs,
+    AccountId, Amount, AskError, AssetId, Client, OutcomeCode, PayError, Payment, PaymentId,
+    Reference, TimeMs,
 };
 use tributary_database::Database;
 
@@ -48,6 +51,10 @@ pub struct Withdrawal {
     pub is_lost: bool,
     /// It was requested with another or a lost database, so it may have been sent without a mark here.
     pub is_recovered: bool,
+    /// Its return has begun and is not booked, so the account lacks money that no bank will get.
+    pub is_owed: bool,
+    /// Why the ledger has refused the last attempt at its return.
+    pub return_refusal: Option<OutcomeCode>,
     pub requested: TimeMs,
     pub sent: Option<TimeMs>,
     pub returned: Option<TimeMs>,
@@ -68,6 +75,7 @@ pub struct WithdrawalFilter {
     pub account: Option<AccountId>,
     pub state: Option<WithdrawalState>,
     pub only_lost: bool,
+    pub only_owed: bool,
     pub after: Option<WithdrawalId>,
     pub limit: usize,
 }
@@ -106,6 +114,12 @@ pub enum WithdrawalError {
     Ask(#[from] AskError),
     #[error(transparent)]
     Database(#[from] tributary_database::Error),
+    #[error("the account is frozen or blocked, so do not send its withdrawal until that has ended")]
+    AccountFrozen,
+    #[error(
+        "the account cannot take the money back ({0}). No money moved, and the withdrawal stays requested"
+    )]
+    NotReturnable(OutcomeCode),
 }
 
 type Result<T> = std::result::Result<T, WithdrawalError>;

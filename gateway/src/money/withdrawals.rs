@@ -88,7 +88,11 @@ impl Caller {
         }
         let step = self.withdrawals_by(&self.client()).plan_return(id, must_be_unsent).await?;
         let issue = self.submission_of(step, Identity::derived(None)).await?;
-        self.book(id, issue.map(|it| texts.add_to(it))).await
+        let booked = self.book(id, issue.map(|it| texts.add_to(it))).await;
+        booked.map_err(|problem| match problem.0.kind.status {
+            402 => problem.and("the money is owed to the account until a repetition books it"),
+            _ => problem,
+        })
     }
 
     /// `None` if it is booked already.
@@ -156,9 +160,10 @@ impl From<WithdrawalError> for Problem {
         match error {
             E::Unknown(_) => Code::NotFound.because(error),
             E::OtherContent(_) => Self::new(OutcomeCode::KeyReused, error),
-            E::Lost | E::Returned | E::SentOtherwise | E::MayBeSent => {
+            E::Lost | E::Returned | E::SentOtherwise | E::MayBeSent | E::AccountFrozen => {
                 Code::WrongState.because(error)
             }
+            E::NotReturnable(code) => Self::new(code, error),
             E::TooLate(_) => Code::ReturnPeriodOver.because(error),
             E::BankReference => Code::InvalidRequest.because(error).at("bank_reference"),
             E::Unconfirmed(_) | E::Pay(_) => unanswered(Code::Unavailable, &error),

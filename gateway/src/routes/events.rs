@@ -51,7 +51,7 @@ pub struct EventQuery {
     /// Of a page. The default is 100.
     #[param(minimum = 1, maximum = 1000, nullable = false)]
     limit: Option<usize>,
-    /// With commas between them, such as `payment.committed,hold.expired`. The default is `payment.*`.
+    /// With commas between them, such as `payment.committed,hold.expired,withdrawal.*`. The default is `payment.*`.
     #[param(value_type = Option<String>, nullable = false)]
     types: Option<Parsed<EventTypes>>,
 }
@@ -106,9 +106,8 @@ pub async fn list_events(
     let caller = caller?;
     let (selection, client) = (query.selection(&caller).await?, caller.client());
     let after = match start {
-        Some(start) => start.cursor(&client, query.chain).await?,
-        None if query.from.is_some() => client.event_cursor(query.chain, None).await?.into(),
-        None => FeedCursor::default(),
+        None if query.from.is_none() => FeedCursor::default(),
+        start => StreamStart::resolve(start, &client, query.chain, selection.types).await?,
     };
     let page = Box::pin(event::page(&api, &client, selection, &after, limit, READ_WAIT)).await?;
     let index = page.index.transpose()?.map(IndexCoverage::from);
@@ -181,10 +180,14 @@ pub fn start(
 }
 
 impl EventQuery {
+    pub fn types(&self) -> EventTypes {
+        self.types.as_ref().map(|it| it.0).unwrap_or_default()
+    }
+
     pub async fn selection(&self, caller: &Caller) -> Result<Selection, Problem> {
         let filter =
             filter(caller, self.customer.clone(), self.merchant.clone(), self.chain).await?;
-        let types = self.types.as_ref().map(|it| it.0).unwrap_or_default();
+        let types = self.types();
         caller.api.check_types(types)?;
         Ok(Selection { filter, types, viewer: caller.only_merchant()? })
     }

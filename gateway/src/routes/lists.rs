@@ -294,6 +294,7 @@ fn text_cells(payment: &Payment) -> Vec<String> {
         metadata: payment.metadata.clone(),
         is_erased: payment.texts_erased == Some(true),
         is_missing: payment.texts_missing == Some(true),
+        ..Texts::default()
     };
     texts::named_cells(&texts).map(|(_, cell)| cell.in_csv()).collect()
 }

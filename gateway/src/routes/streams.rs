@@ -55,10 +55,12 @@ pub async fn open(
 ) -> Result<Response, Problem> {
     let (place, deadline) = (caller.long_reply()?, Instant::now() + STREAM_OPEN_TIME_MAX);
     let start = match start {
-        Some(start) => start,
+        Some(start) => start.for_types(query.types(), false),
         None => {
             let client = caller.api.client.with_deadline(NOW_TIME_MAX);
-            StreamStart::now(&client, &caller.api.chains, query.chain).await
+            StreamStart::now(&client, &caller.api.chains, query.chain)
+                .await
+                .for_types(query.types(), true)
         }
     };
     let (waiting, request) = (opening(&start), StreamRequest::Payments(Box::new(query), start));

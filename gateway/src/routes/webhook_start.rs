@@ -11,6 +11,7 @@ use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::clearing::cursor::JournalCursor;
 use crate::compliance::alerts::AlertCursor;
+use crate::event_types::EventTypes;
 use crate::feed::Cursor;
 use crate::input::Parsed;
 use crate::problem::Problem;
@@ -56,14 +57,18 @@ impl WebhookStart {
     }
 
     /// Reads once from there, so that a cursor of another cluster is refused now.
-    pub async fn progress(self, caller: &Caller, filter: EventFilter) -> Result<Progress, Problem> {
+    pub async fn progress(
+        self,
+        caller: &Caller,
+        filter: EventFilter,
+        types: Option<&[String]>,
+    ) -> Result<Progress, Problem> {
         let client = caller.client();
         let cursor = match self {
             Self::Payments(start) => {
-                let cursor = match start {
-                    Some(start) => start.cursor(&client, filter.chain).await?,
-                    None => client.event_cursor(filter.chain, None).await?.into(),
-                };
+                let types = EventTypes::of(types.unwrap_or_default());
+                let types = types.map_err(|rule| Code::InvalidRequest.because(rule).at("types"))?;
+                let cursor = StreamStart::resolve(start, &client, filter.chain, types).await?;
                 Box::pin(client.events(filter, &cursor.chains, 1)).await?;
                 cursor.to_string()
             }

@@ -93,12 +93,15 @@ struct Filter {
     /// A name or an id.
     #[param(value_type = Option<String>, nullable = false)]
     customer: Option<Parsed<Account>>,
-    /// `requested`, `sent` or `returned`. Without `lost`, `requested` leaves out lost and recovered ones.
+    /// `requested`, `sent` or `returned`. `requested` alone leaves out lost, recovered and owed ones.
     #[param(value_type = Option<String>, pattern = "^(requested|sent|returned)$", nullable = false)]
     state: Option<WithdrawalState>,
     /// If `true`, only those of which a restore of the cluster has lost a payment.
     #[param(nullable = false)]
     lost: Option<bool>,
+    /// If `true`, only those whose return has begun and is not booked.
+    #[param(nullable = false)]
+    owed: Option<bool>,
     /// The default is 100.
     #[param(minimum = 1, maximum = 1000, nullable = false)]
     limit: Option<usize>,
@@ -116,6 +119,10 @@ struct Withdrawal {
     is_lost: bool,
     /// It was requested with another or a lost database, so it may have been sent without a mark here.
     is_recovered: bool,
+    /// Its return has begun and is not booked. You owe the account this money: repeat the return.
+    is_owed: bool,
+    /// The code with which the ledger has refused the last attempt at its return.
+    return_refusal: Option<&'static str>,
     #[schema(value_type = String)]
     account: AccountId,
     account_type: AccountType,
@@ -224,6 +231,7 @@ async fn list_withdrawals(
         account,
         state: filter.state,
         only_lost: filter.lost == Some(true),
+        only_owed: filter.owed == Some(true),
         after: filter.cursor.map(|it| it.0),
         limit: page_limit(filter.limit)?,
     };
@@ -249,6 +257,7 @@ async fn get_withdrawal(
 /// Mark a withdrawal as sent
 ///
 /// Do so before the bank gets the order. After `replayed: true`, first ask the bank whether it has one.
+/// A frozen or blocked account gets no new mark.
 /// It is safe to repeat, and needs no key. Scope `admin`.
 #[utoipa::path(post, path = "/v1/withdrawals/{id}/sent", tag = "withdrawals", params(("id" = String, Path)), request_body = Option<BankTransfer>, responses(
     (status = 200, body = Withdrawal, description = "The ledger has its `redeem`, and no return."),
@@ -351,6 +360,8 @@ async fn show(caller: &Caller, all: Vec<money::Withdrawal>) -> Result<Vec<Withdr
             state: it.state.as_str(),
             is_lost: it.is_lost,
             is_recovered: it.is_recovered,
+            is_owed: it.is_owed,
+            return_refusal: it.return_refusal.map(|code| code.as_str()),
             account: it.account,
             account_type: AccountType::of(it.account),
             amount: it.amount,

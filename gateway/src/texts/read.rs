@@ -9,6 +9,7 @@ use tributary_database::texts::{Subject, Texts};
 use tributary_reports::statement::TextSource;
 use tributary_reports::texts::{READ_TIME_MAX, read_within};
 use tributary_reports::times::parse_time;
+use tributary_reports::withdrawals::Withdrawals;
 use tributary_types::millis;
 
 use super::legs::use_submitted;
@@ -72,7 +73,10 @@ impl Api {
         wait: Duration,
     ) -> (Vec<Texts>, Vec<usize>) {
         let (references, end) = (&self.texts.references, Instant::now() + wait);
+        let withdrawals = Withdrawals { client: &self.client, database: &self.database };
+        let are_linked = withdrawals.confirm_bookings(subjects).await;
         let mut all = self.read_texts(subjects).await;
+        all.iter_mut().for_each(|it| it.is_missing |= !are_linked);
         let mut late: Vec<_> =
             (0..all.len()).filter(|at| self.has_only_hash(&subjects[*at], &all[*at])).collect();
         while !late.is_empty() {

@@ -118,6 +118,9 @@ impl Deliverer<'_> {
             Err(AskError::LostCursor(lost)) => {
                 tracing::warn!("webhook {} goes back: {lost}", self.id);
                 let mut resume = FeedCursor::from(lost.resume);
+                if let Cursor::Payments(own) = &feed.after {
+                    resume.withdrawals = own.withdrawals;
+                }
                 // The expiries can be behind the cut, although the blocks have passed it.
                 if let Cursor::Payments(FeedCursor { expiries: Some(own), .. }) = feed.after {
                     let at_cut = resume.expiry_place(&client).await?;

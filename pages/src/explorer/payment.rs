@@ -17,7 +17,7 @@ use crate::cell::{self, Tone};
 use crate::frame::{self, Live, Page, Part};
 use crate::orders::{Order, is_seizure, summary};
 use crate::visit::{Failure, Outcome, Visit, capital};
-use crate::{holds, policies};
+use crate::{holds, policies, withdrawals};
 
 pub async fn page(visit: Visit) -> Outcome {
     let (own, id) = (visit.caller.only_merchant()?, visit.segment::<PaymentId>("id")?);
@@ -105,20 +105,25 @@ async fn known(
         true => Live::Always,
         // The index lists a refund or capture a moment after it was made.
         false if order.refund_mark().is_some() || receipt.code == OutcomeCode::Held => Live::Slowly,
+        false if order.texts.withdrawal.is_some() => Live::Slowly,
         false => Live::Never,
     };
     Page { title: &title, part: Part::Payments, live, csv: Some(&story.table()) }
         .show(visit, &content)
 }
 
-/// Once a payment is settled, its refunds matter more than that it was paid.
+/// Once a payment is settled, its refunds or its withdrawal matter more than that it was paid.
 fn outcome(visit: &Visit, order: &Order, story: &Story) -> Markup {
+    let of_withdrawal = withdrawals::outcome(&order.entry.payment, &order.texts);
+    if let Some(state) = of_withdrawal.filter(|_| story.tone == Tone::Good) {
+        return state;
+    }
     let refunds = order.refund_mark().zip(order.refunded).filter(|_| story.tone == Tone::Good);
     let Some((mark, sum)) = refunds else {
         return html! { (cell::state(story.tone, story.word)) " " (story.why) };
     };
     let sum = cell::money(&visit.client.money(sum, order.entry.payment.asset));
-    html! { (cell::state(Tone::Marked, capital(&mark.text))) " It was paid, and the customer gets " (sum) " of the net back." }
+    html! { (cell::state(Tone::Marked, capital(&mark.text))) " It was paid, and the customer gets " (sum) " back." }
 }
 
 fn ledger(visit: &Visit, entry: &HistoryEntry, story: &Story, has_document: bool) -> Markup {

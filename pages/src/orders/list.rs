@@ -144,7 +144,8 @@ pub async fn table(visit: &Visit, rows: Vec<(HistoryEntry, Cell)>) -> Table {
     let mut table = Table::new("Payments", &columns);
     for (order, state) in Order::all(visit, entries).await.0.iter().zip(states) {
         let (payment, kind) = (&order.entry.payment, cell::text(order.kind()));
-        let state = order.refund_mark().unwrap_or(state);
+        let state =
+            order.refund_mark().or_else(|| crate::withdrawals::mark(&order.texts)).unwrap_or(state);
         table.push([
             cell::time(order.entry.time),
             order.link().with_notes([Some(kind.clone()), Some(state.clone())]),

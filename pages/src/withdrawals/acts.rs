@@ -4,6 +4,7 @@ use axum::extract::Request;
 use maud::{Markup, html};
 use tributary_client::{AccountClass, AccountId, Money, wall_clock};
 use tributary_gateway::api_keys::Scope;
+use tributary_reports::Blocked;
 use tributary_reports::withdrawals::{Withdrawal, WithdrawalState};
 
 use super::url;
@@ -21,17 +22,17 @@ pub fn request_button(visit: &Visit, account: AccountId) -> Markup {
 }
 
 pub fn buttons(visit: &Visit, withdrawal: &Withdrawal) -> Markup {
-    let Withdrawal { state, is_lost, returnable_until, .. } = *withdrawal;
+    let Withdrawal { state, is_lost, is_owed, returnable_until, .. } = *withdrawal;
     let can_return = state != WithdrawalState::Returned && wall_clock() < returnable_until;
     // A job may send it while the person reads the question.
     let is_unsent = state == WithdrawalState::Requested && !withdrawal.is_recovered;
     let steps = [
         (is_lost, "rebook", "Book it again"),
-        (!is_lost && state == WithdrawalState::Requested, "sent", "Mark as sent"),
+        (!is_lost && !is_owed && state == WithdrawalState::Requested, "sent", "Mark as sent"),
         (
             !is_lost && can_return,
             if is_unsent { "return?unsent=true" } else { "return" },
-            "Mark as returned",
+            if is_owed { "Book the return" } else { "Mark as returned" },
         ),
     ];
     html! { p.actions { @for (is_possible, step, name) in steps {
@@ -46,12 +47,14 @@ pub async fn request(visit: Visit, request: Request) -> Outcome {
     let missing = || Failure::not_found("There is no such account.");
     let (asset, available) = if account.class() == AccountClass::Hf {
         let view = client.settled_merchant(account).await?.ok_or_else(missing)?.value;
-        (view.asset, visit.money(view.available, view.asset).await)
+        (view.asset, view.available.into())
     } else {
         let asset = client.account(account).await?.ok_or_else(missing)?.value.asset;
         let holds = client.holds(account, None).await?.ok_or_else(missing)?.value;
-        (asset, visit.money(holds.available, asset).await)
+        (asset, holds.available)
     };
+    let available = Blocked::read(client, account).await?.available(available);
+    let available = visit.money(available, asset).await;
     let amount = match act::amount(visit, "amount", asset) {
         Ok(Some(amount)) => amount,
         other => return form(visit, account, &available, other.err().as_deref()).await,

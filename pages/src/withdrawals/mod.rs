@@ -2,7 +2,7 @@
 
 pub mod acts;
 
-use maud::{Render, html};
+use maud::{Markup, Render, html};
 use tributary_client::{AccountId, Payment, PaymentKind};
 use tributary_database::texts::Texts;
 use tributary_gateway::api_keys::Scope;
@@ -17,13 +17,22 @@ use crate::visit::{Outcome, Visit, capital, outage, sentence};
 
 /// A merchant's page has a second list below these.
 const ROWS_OF_ACCOUNT: usize = 10;
-/// `None` stands for those that a restore has lost.
-const STATES: [(&str, Option<WithdrawalState>); 4] = [
+const OWED: Words = (
+    Tone::Bad,
+    "owed",
+    "The bank will not pay it, and its return is not booked yet. The money is owed to the account.",
+);
+/// Owed and lost withdrawals can have any state.
+const STATES: [(&str, Option<WithdrawalState>); 5] = [
     ("requested", Some(WithdrawalState::Requested)),
     ("sent", Some(WithdrawalState::Sent)),
     ("returned", Some(WithdrawalState::Returned)),
+    (OWED.1, None),
     ("not booked", None),
 ];
+
+/// A state's tone, its name, and a sentence about it.
+type Words = (Tone, &'static str, &'static str);
 
 pub async fn all(visit: Visit) -> Outcome {
     visit.require(Scope::Read)?;
@@ -38,10 +47,12 @@ pub async fn all(visit: Visit) -> Outcome {
 
 pub async fn listing(visit: &Visit, account: Option<AccountId>) -> Outcome<Listing> {
     let chosen = list::chosen_state(visit, &STATES)?;
+    let only_owed = visit.text("state").as_deref() == Some(OWED.1);
     let filter = WithdrawalFilter {
         account,
         state: chosen.flatten(),
-        only_lost: matches!(chosen, Some(None)),
+        only_lost: matches!(chosen, Some(None)) && !only_owed,
+        only_owed,
         after: visit.parsed("after")?,
         limit: if account.is_some() { ROWS_OF_ACCOUNT } else { list::PAGE_ROWS },
     };
@@ -82,6 +93,9 @@ pub async fn one(visit: Visit) -> Outcome {
     let times = [("Requested", Some(it.requested)), ("Sent", it.sent), ("Returned", it.returned)];
     facts.extend(times.iter().filter_map(|it| Some((it.0, cell::date_time(it.1?).render()))));
     facts.extend(it.bank_reference.as_ref().map(|text| ("At the bank", html! { bdi { (text) } })));
+    facts.extend(
+        it.return_refusal.map(|code| ("Return refused", html! { (sentence(code.reason())) })),
+    );
     let issuer = visit.client.issuer_of(it.account, it.asset);
     let ids = [
         Some(("Id", cell::code(it.id).render())),
@@ -110,6 +124,26 @@ pub async fn one(visit: Visit) -> Outcome {
         .show(&visit, &content)
 }
 
+/// For a payment's page: the state of the withdrawal that it has booked or returned.
+pub fn outcome(payment: &Payment, texts: &Texts) -> Option<Markup> {
+    let Some(it) = &texts.withdrawal else {
+        return (payment.kind == PaymentKind::Redeem && texts.is_missing).then(|| html! {
+            (cell::state(Tone::Waiting, "Booked")) " Whether it has gone to the bank is not known just now."
+        });
+    };
+    let (tone, word, why) = words_of(it.state, it.is_owed);
+    Some(html! {
+        (cell::state(tone, capital(word))) " " (why) " "
+        a href={ "/app/withdrawals/" (it.id) } { "Open the withdrawal" }
+    })
+}
+
+/// The same for a list of payments.
+pub fn mark(texts: &Texts) -> Option<Cell> {
+    let (tone, word, _) = texts.withdrawal.as_ref().map(|it| words_of(it.state, it.is_owed))?;
+    Some(cell::state(tone, word))
+}
+
 /// Why an order to the bank could pay a second time.
 fn doubt(visit: &Visit, withdrawal: &Withdrawal) -> Option<&'static str> {
     let is_repeated = visit.text("repeated").is_some();
@@ -124,7 +158,7 @@ fn url(withdrawal: &Withdrawal) -> String {
     format!("/app/withdrawals/{}", withdrawal.id)
 }
 
-const fn words(withdrawal: &Withdrawal) -> (Tone, &'static str, &'static str) {
+const fn words(withdrawal: &Withdrawal) -> Words {
     match withdrawal.state {
         _ if withdrawal.is_lost && withdrawal.payment.is_some() => (
             Tone::Bad,
@@ -142,6 +176,13 @@ const fn words(withdrawal: &Withdrawal) -> (Tone, &'static str, &'static str) {
             "not booked",
             "A restore from a backup has lost its booking. It is not marked as sent.",
         ),
+        state => words_of(state, withdrawal.is_owed),
+    }
+}
+
+const fn words_of(state: WithdrawalState, is_owed: bool) -> Words {
+    match state {
+        _ if is_owed => OWED,
         WithdrawalState::Requested => {
             (Tone::Waiting, "requested", "It has left the balance, and waits to go to the bank.")
         }

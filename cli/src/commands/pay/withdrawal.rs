@@ -47,6 +47,8 @@ const COLUMNS: &[&str] = &[
     "description",
     "metadata",
     "texts",
+    "is_owed",
+    "return_refusal",
 ];
 const IN_TABLE: &[&str] =
     &["state", "amount", "account", "reference_text", "bank_reference", "requested_at", "id"];
@@ -124,12 +126,15 @@ pub struct NewWithdrawal {
 pub struct ListArguments {
     #[command(flatten)]
     whose: Whose,
-    /// requested, sent or returned. Without --lost, `requested` leaves out lost and recovered ones.
+    /// requested, sent or returned. `requested` alone leaves out lost, recovered and owed ones.
     #[arg(long, value_parser = WithdrawalState::named)]
     state: Option<WithdrawalState>,
     /// Only those of which a restore of the cluster has lost a payment.
     #[arg(long)]
     lost: bool,
+    /// Only those whose return has begun and is not booked.
+    #[arg(long)]
+    owed: bool,
     /// At most this many.
     #[arg(long, default_value_t = 1_000)]
     limit: usize,
@@ -147,13 +152,14 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
     let all = Withdrawals { client: &client, database: &database };
     let one = match command {
         WithdrawalCommand::List(arguments) => {
-            let (rows, documents) = table(all, root, &list(all, root, arguments).await?).await;
+            let (rows, documents) =
+                table(all, root, &list(all, root, arguments).await?, format).await;
             return print(format, &rows, &documents);
         }
         WithdrawalCommand::Show { id } => {
             let one = all.get(*id).await?;
             let texts = of_one(root, Some(one.first_payment)).await;
-            let (rows, documents) = table(all, root, &[one]).await;
+            let (rows, documents) = table(all, root, &[one], format).await;
             return print(format, &rows, &documents[0]).map(|()| tell_of(&texts, format));
         }
         WithdrawalCommand::Create(new) => create(all, root, new).await?,
@@ -161,7 +167,9 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
             all.mark_sent(*id, bank_reference.as_deref()).await?
         }
         WithdrawalCommand::Return { id, unsent, texts } => {
-            book(all, root, *id, all.plan_return(*id, *unsent).await?, &texts.sent(None)?).await?
+            // Wrong texts must fail before the return begins.
+            let texts = texts.sent(None)?;
+            book(all, root, *id, all.plan_return(*id, *unsent).await?, &texts).await?
         }
         WithdrawalCommand::Rebook { id, signatures } => {
             let step = all.plan_rebooking(*id).await?;
@@ -174,7 +182,7 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
     if one.replayed {
         tell("This was done before, and was not done again.");
     }
-    let (rows, documents) = table(all, root, &[one]).await;
+    let (rows, documents) = table(all, root, &[one], format).await;
     super::print_after_paying(format, &rows, &documents[0]);
     Ok(())
 }
@@ -183,6 +191,9 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
 fn explained(error: anyhow::Error, command: &WithdrawalCommand) -> anyhow::Error {
     let advice = match command {
         WithdrawalCommand::Create(_) => "use a new --key, unless `withdrawals list --lost` has it",
+        WithdrawalCommand::Return { .. } => {
+            "remove the cause and repeat the command. Until then the money is owed to the account"
+        }
         _ => "remove the cause and repeat the command",
     };
     let is_open = match error.downcast_ref() {
@@ -252,10 +263,12 @@ async fn list(
     wanted: &ListArguments,
 ) -> Result<Vec<Withdrawal>> {
     let account = wanted.whose.find(all.client, root).await?.map(|it| it.id);
-    let (state, only_lost, limit) = (wanted.state, wanted.lost, PAGE_ROWS);
+    let (state, only_lost, only_owed, limit) = (wanted.state, wanted.lost, wanted.owed, PAGE_ROWS);
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let page = all.list(WithdrawalFilter { account, state, only_lost, after, limit }).await?;
+        let page = all
+            .list(WithdrawalFilter { account, state, only_lost, only_owed, after, limit })
+            .await?;
         found.extend(page.withdrawals);
         after = page.next;
         if found.len() > wanted.limit {
@@ -269,7 +282,12 @@ async fn list(
     }
 }
 
-async fn table(all: Withdrawals<'_>, root: &Path, found: &[Withdrawal]) -> (Rows, Vec<Value>) {
+async fn table(
+    all: Withdrawals<'_>,
+    root: &Path,
+    found: &[Withdrawal],
+    format: Format,
+) -> (Rows, Vec<Value>) {
     let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
     let mut labels = HurriedLabels::new(all.client, root);
     let redeems: Vec<_> = found.iter().map(|it| it.first_payment).collect();
@@ -279,6 +297,8 @@ async fn table(all: Withdrawals<'_>, root: &Path, found: &[Withdrawal]) -> (Rows
             "state": it.state,
             "is_lost": it.is_lost,
             "is_recovered": it.is_recovered,
+            "is_owed": it.is_owed,
+            "return_refusal": it.return_refusal.map(|code| code.as_str()),
             "account": labels.of(it.account).await,
             "account_type": party_word(it.account),
             "amount": it.amount,
@@ -295,6 +315,9 @@ async fn table(all: Withdrawals<'_>, root: &Path, found: &[Withdrawal]) -> (Rows
         });
         let cells = COLUMNS.iter().map(|&column| match &document[column] {
             _ if column == "amount" => (column, all.client.money(it.amount, it.asset).into()),
+            _ if column == "state" && it.is_owed && format == Format::Table => {
+                (column, "owed".into())
+            }
             Value::Bool(value) => (column, value.to_string().into()),
             value => (column, value.as_str().into()),
         });
@@ -306,6 +329,8 @@ async fn table(all: Withdrawals<'_>, root: &Path, found: &[Withdrawal]) -> (Rows
                 "warning: a restore has lost a payment of {}: see `withdrawals rebook`.",
                 it.id
             ));
+        } else if it.is_owed {
+            tell(&format!("warning: {} is owed to its account: its return is not booked.", it.id));
         }
     }
     (rows, documents)

@@ -33,27 +33,25 @@ impl Withdrawals<'_> {
         self.check(id).await?.withdrawal.ok_or(WithdrawalError::Unknown(id))
     }
 
-    /// Newest first. The state `requested` selects what a bank may get: none that is lost or recovered.
+    /// Newest first. The state `requested` selects what a bank may get: none that is lost, recovered
+    /// or owed.
     pub async fn list(self, filter: WithdrawalFilter) -> Result<WithdrawalPage> {
         let Some(selection) = self.selection(filter).await? else { return Ok(Default::default()) };
         let limit = u32::try_from(filter.limit).unwrap_or(u32::MAX).saturating_add(1);
-        let mut ids: Vec<WithdrawalId> = Vec::new();
-        for row in self.database.withdrawals(&selection, limit).await? {
-            ids.push(
-                row.id.parse().map_err(|_| tributary_database::Error::Damaged(row.id.clone()))?,
-            );
-        }
+        let rows = self.database.withdrawals(&selection, limit).await?;
+        let mut ids = parsed(rows.into_iter().map(|it| it.id))?;
         let has_more = ids.len() > filter.limit;
         ids.truncate(filter.limit);
         let next = ids.last().copied().filter(|_| has_more);
-        let reads: Vec<_> = ids.into_iter().map(|id| self.check(id)).collect();
-        let all: Vec<Checked> =
-            stream::iter(reads).buffered(READS_AT_ONCE_MAX).try_collect().await?;
-        let is_for_bank = !filter.only_lost && filter.state == Some(WithdrawalState::Requested);
+        let all = self.check_all(ids).await?;
+        let is_for_bank = !filter.only_lost
+            && !filter.only_owed
+            && filter.state == Some(WithdrawalState::Requested);
         let wanted = all.into_iter().filter_map(|it| it.withdrawal).filter(|it| {
             filter.state.is_none_or(|state| state == it.state)
+                && (it.is_owed || !filter.only_owed)
                 && if is_for_bank {
-                    !it.is_lost && !it.is_recovered
+                    !it.is_lost && !it.is_recovered && !it.is_owed
                 } else {
                     it.is_lost || !filter.only_lost
                 }
@@ -66,7 +64,11 @@ impl Withdrawals<'_> {
         if self.database.is_absent() {
             return Ok(None);
         }
-        let mut selection = WithdrawalSelection { account: filter.account, ..Default::default() };
+        let mut selection = WithdrawalSelection {
+            account: filter.account,
+            only_owed: filter.only_owed,
+            ..Default::default()
+        };
         if let Some(id) = filter.after {
             let row = self.row(id).await?.ok_or(WithdrawalError::Unknown(id))?;
             selection.after = Some((row.requested, row.id));
@@ -79,6 +81,11 @@ impl Withdrawals<'_> {
         let since = cut.unwrap_or_default().minus_ms(self.id_window_ms() + CLOCK_MARGIN_MS);
         selection.booked_since = Some(since);
         Ok(Some(selection).filter(|_| !epochs.is_empty()))
+    }
+
+    pub(super) async fn check_all(self, ids: Vec<WithdrawalId>) -> Result<Vec<Checked>> {
+        let reads: Vec<_> = ids.into_iter().map(|id| self.check(id)).collect();
+        stream::iter(reads).buffered(READS_AT_ONCE_MAX).try_collect().await
     }
 
     pub(super) async fn check(self, id: WithdrawalId) -> Result<Checked> {
@@ -125,7 +132,19 @@ impl Withdrawals<'_> {
         let issue = self.committed(account, kept_return, row.return_payment).await?;
         (row.payment, row.return_payment) = (redeem.or(row.payment), issue.or(row.return_payment));
         row.first_payment = row.first_payment.or(redeem);
+        let [first_refusal, last_refusal] = returns
+            .as_ref()
+            .map_or([None; 2], |it| [it.first, it.last])
+            .map(|attempt| attempt.filter(|it| it.code.is_refused()));
+        row.refused = row.refused.or(first_refusal.map(|it| it.id.time()));
+        if last_refusal.is_some() && !row.is_returning {
+            // A restored database has lost the mark.
+            self.database.begin_return(&row.id, false).await?;
+            return Ok(None);
+        }
         let withdrawal = self.describe(id, &row, (redeem, issue), redeems.first);
+        let withdrawal = withdrawal
+            .map(|it| Withdrawal { return_refusal: last_refusal.map(|it| it.code), ..it });
         let may_come = redeems.last.is_none()
             && wall_clock() < row.requested.plus_ms(self.id_window_ms() + CLOCK_MARGIN_MS);
         row.state = withdrawal.as_ref().map(|it| it.state).or(row.state.filter(|_| may_come));
@@ -158,16 +177,15 @@ impl Withdrawals<'_> {
             },
             is_lost: returned.is_none() && (payment.is_none() || row.return_payment.is_some()),
             is_recovered: row.is_recovered,
+            is_owed: row.is_returning && payment.is_some() && returned.is_none(),
+            return_refusal: None,
             requested: row.requested,
             sent: row.sent,
             returned: returned.map(|id| id.time()),
             bank_reference: row.bank_reference.clone(),
             payment,
             return_payment,
-            first_payment: Payment {
-                id: row.first_payment?,
-                ..self.redeem(id.account(), row.content)
-            },
+            first_payment: self.first_payment(row)?,
             // An earlier id expires before any key of the withdrawal does, whatever the clocks say.
             returnable_until: end.minus_ms(self.id_window_ms()),
             replayed: false,
@@ -200,6 +218,11 @@ impl Withdrawals<'_> {
         Ok(self.database.withdrawal(&id.to_string()).await?)
     }
 
+    /// `None` if it was never booked.
+    pub fn first_payment(self, row: &WithdrawalRow) -> Option<Payment> {
+        Some(Payment { id: row.first_payment?, ..self.redeem(row.account, row.content) })
+    }
+
     /// Under a new id.
     pub(super) fn redeem(self, account: AccountId, content: WithdrawalContent) -> Payment {
         let issuer = self.client.issuer_of(account, content.asset);
@@ -210,4 +233,9 @@ impl Withdrawals<'_> {
     fn id_window_ms(self) -> u64 {
         self.client.genesis().parameters.id_window_back_ms
     }
+}
+
+pub(super) fn parsed(stored: impl IntoIterator<Item = String>) -> Result<Vec<WithdrawalId>> {
+    let parse = |id: String| id.parse().map_err(|_| tributary_database::Error::Damaged(id).into());
+    stored.into_iter().map(parse).collect()
 }

@@ -4,8 +4,8 @@
 //! `plan_*` makes the request, the front-end sends it, and `confirm` reads the result.
 
 use tributary_client::{
-    Amount, AssetId, Attempts, Payment, PaymentDraft, Reference, Request, new_payment_id,
-    wall_clock,
+    AccountId, AccountStatus, Amount, AskError, AssetId, Attempts, OutcomeCode, Payment,
+    PaymentDraft, Reference, Request, new_payment_id, wall_clock,
 };
 use tributary_database::withdrawals::WithdrawalContent;
 
@@ -14,6 +14,7 @@ use super::{
     BANK_REFERENCE_CHARACTERS_MAX, KEYS_KEPT, Result, Withdrawal, WithdrawalError, WithdrawalId,
     WithdrawalState, Withdrawals,
 };
+use crate::Blocked;
 
 #[derive(Debug, Clone, Copy)]
 pub struct WithdrawalRequest {
@@ -61,6 +62,7 @@ impl Withdrawals<'_> {
 
     /// It needs no `sent`: a bank can reject an order at once, and a restored database can lack the mark.
     /// Once it has succeeded, the withdrawal can no longer be marked as sent.
+    /// So one that can still be sent is left as it is if its account would refuse the money.
     pub async fn plan_return(self, id: WithdrawalId, must_be_unsent: bool) -> Result<Step> {
         let Checked { withdrawal, returns, .. } = self.check(id).await?;
         match withdrawal.ok_or(WithdrawalError::Unknown(id))? {
@@ -68,6 +70,13 @@ impl Withdrawals<'_> {
             it if it.payment.is_none() => Err(WithdrawalError::Lost),
             it => {
                 let step = attempt(&it, reversed(&it.first_payment), returns.as_ref())?;
+                if let Some(issue) = &step
+                    && it.sent.is_none()
+                    && !it.is_owed
+                    && let Some(code) = Box::pin(self.expected_refusal(issue)).await?
+                {
+                    return Err(WithdrawalError::NotReturnable(code));
+                }
                 let has_begun = self.database.begin_return(&id.to_string(), must_be_unsent).await?;
                 if has_begun { Ok(step) } else { Err(WithdrawalError::MayBeSent) }
             }
@@ -99,7 +108,12 @@ impl Withdrawals<'_> {
         if !bank_reference.is_none_or(is_line) {
             return Err(WithdrawalError::BankReference);
         }
-        sendable(self.get(id).await?)?;
+        if sendable(self.get(id).await?)?.sent.is_none() {
+            let (status, blocked) = Box::pin(self.status_of(id.account())).await?;
+            if status == AccountStatus::Frozen || blocked.0.is_blocked {
+                return Err(WithdrawalError::AccountFrozen);
+            }
+        }
         let is_first = self
             .database
             .mark_withdrawal_sent(&id.to_string(), bank_reference, wall_clock())
@@ -128,6 +142,34 @@ impl Withdrawals<'_> {
         let done = done.map_err(|error| WithdrawalError::Pay(Box::new(error)))?;
         self.confirm(id, done.outcome.receipt.replay).await
     }
+
+    /// What the account's status, orders and policies would say to a return now.
+    async fn expected_refusal(self, issue: &Request) -> Result<Option<OutcomeCode>> {
+        let account = issue.payment().credit;
+        let (status, blocked) = self.status_of(account).await?;
+        let is_refused = match blocked.status(status) {
+            AccountStatus::Closed => return Ok(Some(OutcomeCode::CreditAccountClosed)),
+            AccountStatus::Frozen => true,
+            // No policy tests a merchant's deposit.
+            AccountStatus::Open if !account.is_user() => false,
+            AccountStatus::Open => match self.client.compliance().ruling(account, issue).await {
+                // Older programs have no policies.
+                Err(AskError::Refused(_)) => false,
+                ruling => ruling?.is_some_and(|it| it.refusal.is_some()),
+            },
+        };
+        Ok(is_refused.then_some(OutcomeCode::CreditAccountFrozen))
+    }
+
+    async fn status_of(self, account: AccountId) -> Result<(AccountStatus, Blocked)> {
+        let status = match account.is_user() {
+            true => self.client.account(account).await?.map(|it| it.value.status),
+            false => self.client.settled_merchant(account).await?.map(|it| it.value.status),
+        };
+        let status =
+            status.ok_or(AskError::OtherAnswer { asked: "the account of a withdrawal" })?;
+        Ok((status, Blocked::read(self.client, account).await?))
+    }
 }
 
 /// All `earlier` attempts must be refused.
@@ -146,6 +188,7 @@ fn sendable(withdrawal: Withdrawal) -> Result<Withdrawal> {
     match withdrawal.state {
         WithdrawalState::Returned => Err(WithdrawalError::Returned),
         _ if withdrawal.is_lost => Err(WithdrawalError::Lost),
+        _ if withdrawal.is_owed => Err(WithdrawalError::Returned),
         _ => Ok(withdrawal),
     }
 }

@@ -47,7 +47,7 @@ pub struct NewWebhook {
     /// besides. That needs the scope `messages`.
     #[schema(value_type = Option<Vec<String>>, min_items = 1, max_items = 64)]
     topics: Option<Vec<Topic>>,
-    /// Only events of these types. `hold.expired` comes only if it is named here.
+    /// Only events of these types. `hold.expired` and `withdrawal.*` come only if they are named here.
     #[schema(min_items = 1, example = json!(["payment.committed", "hold.expired"]))]
     types: Option<Vec<String>>,
     /// With it, each request has a batch of up to so many `events`.
@@ -83,7 +83,7 @@ pub async fn create_webhook(
     };
     let start = WebhookStart::new(source, new.after, new.from.as_ref())?;
     let request = key_use(&caller, key, start.to_string());
-    let progress = start.progress(&caller, filter).await?;
+    let progress = start.progress(&caller, filter, new.types.as_deref()).await?;
     let (sender, url) = (webhooks.sender.clone(), new.url.clone());
     let url_check = blocking(move || Ok(sender.check(&url))).await.map_err(unavailable)?;
     let definition = Definition {

@@ -53,7 +53,7 @@ pub async fn replay_webhook(
     }
     let start = WebhookStart::new(webhook.source(), after, from.as_ref())?;
     let request = key_use(&caller, key, start.to_string());
-    let progress = start.progress(&caller, webhook.filter).await?;
+    let progress = start.progress(&caller, webhook.filter, webhook.types.as_deref()).await?;
     let (lock, mut stored) = webhooks.store.lock_one(&id, caller.deadline()).await?;
     if let Some(request) = request {
         match stored.replay_keys.iter().find(|it| it.key == request.key) {
