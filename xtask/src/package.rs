@@ -33,13 +33,14 @@ const COMPLETIONS: [(&str, &str); 3] = [
 const UNIT: &str = "tributary@.service";
 const BACKUP_UNIT: &str = "tributary-backup.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
-const GUIDES: [&str; 7] = [
+const GUIDES: [&str; 8] = [
     "README.md",
     "BACKUP.md",
     "KUBERNETES.md",
     "MACHINES.md",
     "MONITORING.md",
     "OLD-BLOCKS.md",
+    "PROXY.md",
     "SIZING.md",
 ];
 /// What an operator needs of `docs`.

@@ -22,6 +22,7 @@ pub const NEEDS: &[Need] = &[
     package("tc", "iproute2").wanted_by(&[TESTS, "chaos"]),
     package("faketime", "faketime").wanted_by(&[TESTS, "chaos"]),
     package("xmllint", "libxml2-utils").wanted_by(&[TESTS]),
+    package("nginx", "nginx").wanted_by(&[TESTS]),
     package("promtool", "prometheus").wanted_by(&[TESTS]),
     package("softhsm2-util", "softhsm2").wanted_by(&[TESTS]),
     need("initdb", Source::Package { debian: "postgresql", probe: has_postgres })
