@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from playwright.sync_api import Browser, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Page, Response, expect, sync_playwright
 
 PROGRAM = os.environ["TRIBUTARY"]
 WAIT_MS = 30_000
@@ -73,10 +73,10 @@ class Demo:
             finally:
                 gateway.terminate()
 
-    def run(self, *arguments: str) -> str:
+    def run(self, *arguments: str, code: int = 0) -> str:
         command = [PROGRAM, "--cluster", self.root, *arguments]
         done = subprocess.run(command, capture_output=True, text=True, cwd=self.folder, timeout=120)
-        assert done.returncode == 0, f"{arguments}: {done.stdout}{done.stderr}"
+        assert done.returncode == code, f"{arguments}: {done.stdout}{done.stderr}"
         return done.stdout
 
     def json(self, *arguments: str) -> Any:
@@ -101,8 +101,8 @@ class Demo:
                 os.kill(pid, end)
 
     @contextlib.contextmanager
-    def visit(self, key: str, path: str = "/app", **options: Any) -> Iterator[Page]:
-        """Signs in. Fails if a script fails, or a page asks another server or breaks its policy."""
+    def page(self, **options: Any) -> Iterator[Page]:
+        """Fails if a script fails, or a page asks another server or breaks its policy."""
         faults: list[str] = []
         with self.browser.new_context(base_url=self.url, **options) as context:
             page = context.new_page()
@@ -111,9 +111,20 @@ class Demo:
             page.on("dialog", lambda dialog: faults.append(dialog.message))
             page.on("console", lambda it: faults.extend([it.text] * ("Policy" in it.text)))
             page.on("request", lambda it: faults.extend([it.url] * (self.url not in it.url)))
+            page.on("response", lambda it: faults.extend([it.url] * is_missing_asset(it)))
+            yield page
+        assert not faults, faults
+
+    @contextlib.contextmanager
+    def visit(self, key: str, path: str = "/app", **options: Any) -> Iterator[Page]:
+        """A page that has signed in."""
+        with self.page(**options) as page:
             page.goto(path)
             page.get_by_label("API key").fill(key)
             page.get_by_role("button", name="Sign in").click()
             page.wait_for_url(lambda url: "sign-in" not in url)
             yield page
-        assert not faults, faults
+
+
+def is_missing_asset(reply: Response) -> bool:
+    return reply.status >= 400 and reply.request.resource_type in ("script", "stylesheet")

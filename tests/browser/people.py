@@ -57,8 +57,7 @@ class Tests(unittest.TestCase):
             look_at(page, "people-invite")
             page.get_by_role("button", name="Create").click()
             link = page.locator(".command code").inner_text().strip()
-            own = demo.browser.new_page()
-            self.addCleanup(own.close)
+            own = self.enterContext(demo.page())
             enrol_and_sign_in(own, link)
 
             page.goto("/app/people")

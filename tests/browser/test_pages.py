@@ -390,8 +390,7 @@ class CTheExplorer(unittest.TestCase):
             expect(rows(page, "Payments")).to_have_count(2)
 
     def test_every_page_is_accessible_and_small(self) -> None:
-        with demo.browser.new_context() as context:
-            page = context.new_page()
+        with demo.page() as page:
             page.goto(demo.addresses["merchant"])
             look_at(page, "sign-in")
             page.keyboard.press("Enter")
