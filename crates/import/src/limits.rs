@@ -1,8 +1,7 @@
 //! The limits of a file. What is above one of them is refused while it is read.
 
-pub const CELL_BYTES_MAX: usize = 64 << 10;
-pub const ROW_BYTES_MAX: usize = 1 << 20;
-pub const COLUMNS_MAX: usize = 1_024;
+pub use tributary_csv::{CELL_BYTES_MAX, COLUMNS_MAX, LINES_ABOVE_HEADER_MAX, ROW_BYTES_MAX};
+
 /// Of text, after it is unpacked. With this, a line's number has 32 bits.
 pub const FILE_BYTES_MAX: u64 = 4_000_000_000;
 /// A workbook is held in memory, and so are its shared texts. Each may have this size.
@@ -10,7 +9,6 @@ pub const WORKBOOK_BYTES_MAX: u64 = 256 << 20;
 /// Of all sheets of a workbook, unpacked.
 pub const SHEETS_BYTES_MAX: u64 = 1 << 30;
 pub const MAP_BYTES_MAX: u64 = 1 << 20;
-pub const LINES_ABOVE_HEADER_MAX: usize = 100;
 pub const ROWS_MAX: usize = 20_000_000;
 pub const BAD_ROWS_MAX: usize = 500_000;
 pub const ACCOUNTS_MAX: usize = 4_000_000;

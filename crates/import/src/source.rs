@@ -6,7 +6,6 @@ mod archive;
 mod camt;
 mod foreign;
 mod header;
-mod quoting;
 mod text;
 mod workbook;
 mod xml;
@@ -14,21 +13,18 @@ mod xml;
 use std::io::{self, Cursor, Read};
 
 use csv::StringRecord;
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
-use encoding_rs_io::DecodeReaderBytesBuilder;
+use encoding_rs::Encoding;
 use flate2::read::MultiGzDecoder;
 use thiserror::Error;
+pub use tributary_csv::parse_encoding;
+use tributary_csv::{HEAD_BYTES, LineError, Text, is_blank};
+pub(crate) use tributary_csv::{shown, trimmed};
 
 use self::archive::Content;
 pub(crate) use self::header::column_key;
 use crate::bookings::identity::Identity;
 use crate::limits::FILE_BYTES_MAX;
 use crate::map::Map;
-
-/// The header must end within these first bytes.
-const HEAD_BYTES: u64 = 256 << 10;
-/// Characters of a cell that a message repeats.
-const SHOWN_CHARACTERS_MAX: usize = 60;
 
 /// How to read a file.
 #[derive(Debug, Clone, Default)]
@@ -56,6 +52,12 @@ pub enum FileError {
 impl FileError {
     pub(crate) fn at(line: u32, reason: impl Into<String>) -> Self {
         Self::Line { line, reason: reason.into() }
+    }
+}
+
+impl From<LineError> for FileError {
+    fn from(LineError { line, reason }: LineError) -> Self {
+        Self::Line { line, reason }
     }
 }
 
@@ -128,54 +130,18 @@ fn unpack(
     if let Some(refusal) = foreign::binary(&head) {
         return Err(refusal);
     }
-    let encoding = match (Encoding::for_bom(&head), &head[..]) {
-        (Some((marked, _)), _) => Some(marked),
-        (None, _) if form.encoding.is_some() => form.encoding,
-        (None, [1..=u8::MAX, 0, ..]) => Some(UTF_16LE),
-        (None, [0, 1..=u8::MAX, ..]) => Some(UTF_16BE),
-        (None, _) => xml::declared_encoding(&head),
-    };
-    let mut source: Box<dyn Read> = Box::new(Limited { source, left: FILE_BYTES_MAX });
-    if let Some(encoding) = encoding {
-        let mut decoder = DecodeReaderBytesBuilder::new();
-        // UTF-8 passes unchanged, so that a wrong byte is reported with its line.
-        decoder.encoding(Some(encoding).filter(|it| *it != UTF_8)).utf8_passthru(true);
-        (head, source) = peek(Box::new(decoder.strip_bom(true).build(source)))?;
-    }
+    let encoding = form.encoding.or_else(|| xml::declared_encoding(&head));
+    let decoded = Text::new(Limited { source, left: FILE_BYTES_MAX }, encoding)?;
+    let head = decoded.head().to_vec();
     if head.trim_ascii().is_empty() && (head.len() as u64) < HEAD_BYTES {
         return Err(FileError::Empty);
     }
     if camt::is_statement(&head) {
-        return camt::read(source, &form.map, sink);
+        return camt::read(decoded.into_reader(), &form.map, sink);
     }
     // Delimited text can begin like anything, so another format is looked for only if it fails.
-    let read = text::read(&head, source, encoding.is_some(), &form.map, sink);
+    let read = text::read(decoded, &form.map, sink);
     read.map_err(|error| foreign::text(&head).unwrap_or(error))
-}
-
-/// An encoding by one of its usual names.
-pub fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
-    Encoding::for_label_no_replacement(name.as_bytes())
-        .ok_or_else(|| "write a name such as utf-8, utf-16le or windows-1250".to_owned())
-}
-
-/// A cell without the blanks and invisible marks around it.
-pub(crate) fn trimmed(cell: &str) -> &str {
-    cell.trim_matches(|it: char| {
-        it.is_whitespace() || matches!(it, '\u{feff}' | '\u{200b}' | '\x1a')
-    })
-}
-
-/// A cell for a message: in quotation marks, shortened, and without control characters.
-pub(crate) fn shown(cell: &str) -> String {
-    match cell.char_indices().nth(SHOWN_CHARACTERS_MAX) {
-        Some((end, _)) => format!("{:?}…", &cell[..end]),
-        None => format!("{cell:?}"),
-    }
-}
-
-fn is_blank(cells: &StringRecord) -> bool {
-    cells.iter().all(|cell| trimmed(cell).is_empty())
 }
 
 /// The first bytes, and a reader that still has them.

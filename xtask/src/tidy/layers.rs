@@ -9,9 +9,10 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 41] = [
+const LAYERS: [(&str, u8); 42] = [
     ("tributary-types", 0),
     ("tributary-files", 0),
+    ("tributary-csv", 0),
     ("tributary-keys", 1),
     ("tributary-objects", 1),
     ("tributary-chain", 1),
@@ -63,7 +64,8 @@ const PURE_MAX: u8 = 3;
 const DECISIONS: &str = "tributary-decisions";
 
 /// The only crates up to [`PURE_MAX`] that are not pure. Pure crates must not import them.
-const IMPURE: [&str; 3] = ["tributary-files", "tributary-keys", "tributary-objects"];
+const IMPURE: [&str; 4] =
+    ["tributary-csv", "tributary-files", "tributary-keys", "tributary-objects"];
 
 const TEST_DATA: &str = "tributary-testing";
 /// Programs that only test: they may contain [`TEST_DATA`].

@@ -7,8 +7,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Read};
 
-use super::FileError;
-use crate::limits::ROW_BYTES_MAX;
+use crate::{LineError, ROW_BYTES_MAX};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -33,6 +32,7 @@ pub struct Scanner<R> {
     row_bytes: usize,
     /// The first line of each row that the reader has buffered.
     row_lines: VecDeque<u32>,
+    has_ended: bool,
 }
 
 impl<R> Scanner<R> {
@@ -48,6 +48,7 @@ impl<R> Scanner<R> {
             unclosed: None,
             row_bytes: 0,
             row_lines: VecDeque::new(),
+            has_ended: false,
         }
     }
 
@@ -56,14 +57,20 @@ impl<R> Scanner<R> {
         self.row_lines.pop_front().unwrap_or(self.line)
     }
 
+    pub fn has_ended_within_row(&self) -> bool {
+        self.has_ended && self.state != State::RowStart
+    }
+
     /// Fails if a mark so far is not closed, or if the row that begins on `line` is too long.
-    pub fn check(&self, line: u32) -> Result<(), FileError> {
+    pub fn check(&self, line: u32) -> Result<(), LineError> {
         let is_too_long = self.row_bytes > ROW_BYTES_MAX;
         match self.unclosed {
-            Some(line) => Err(unclosed(line)),
-            None if is_too_long && self.state == State::Quoted => Err(unclosed(self.opened_on)),
+            Some(line) => Err(LineError::unclosed(line)),
+            None if is_too_long && self.state == State::Quoted => {
+                Err(LineError::unclosed(self.opened_on))
+            }
             None if is_too_long => {
-                Err(FileError::at(line, format!("this row has more than {ROW_BYTES_MAX} bytes")))
+                Err(LineError::at(line, format!("this row has more than {ROW_BYTES_MAX} bytes")))
             }
             None => Ok(()),
         }
@@ -99,10 +106,6 @@ impl<R> Scanner<R> {
     }
 }
 
-pub fn unclosed(line: u32) -> FileError {
-    FileError::at(line, "this quotation mark is never closed; close it, or delete it")
-}
-
 impl<R: Read> Read for Scanner<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.row_bytes > ROW_BYTES_MAX {
@@ -110,7 +113,8 @@ impl<R: Read> Read for Scanner<R> {
         }
         let count = self.source.read(buffer)?;
         buffer[..count].iter().for_each(|byte| self.scan(*byte));
-        if count == 0 && !buffer.is_empty() && self.state == State::Quoted {
+        self.has_ended = count == 0 && !buffer.is_empty();
+        if self.has_ended && self.state == State::Quoted {
             self.unclosed.get_or_insert(self.opened_on);
         }
         Ok(count)
