@@ -34,10 +34,8 @@ def click(page: Page, *names: str) -> None:
             link.or_(button).last.click()
 
 
-def expect_figures(page: Page, gross: str, fee: str, net: str, refunded: str) -> None:
-    expect(page.locator(".figures dd")).to_have_text(
-        [f"{it} GBP" for it in (gross, fee, net, refunded)]
-    )
+def expect_figures(page: Page, amount: str, refunded: str) -> None:
+    expect(page.locator(".figures dd")).to_have_text([f"{it} GBP" for it in (amount, refunded)])
 
 
 def one_time_code(secret: str) -> str:
@@ -68,10 +66,10 @@ class Tests(unittest.TestCase):
             paid = self.sell(page, "bakery", order, description="<b>Cake</b>", metadata={"a": "b"})
             search(page, order)
             listed = page.url
-            expect(rows(page, "Payments").locator(".money")).to_contain_text(["40.", "4.", "+36."])
+            expect(rows(page, "Payments").locator(".money")).to_contain_text(["+36."])
             click(page, order)
             shown = page.url
-            expect_figures(page, "40.00", "4.00", "36.00", "0.00")
+            expect_figures(page, "36.00", "0.00")
             expect(page.locator(".lead")).to_have_text("<b>Cake</b>")
             hidden = "block|chain|marketplace|Ben Rossi|Metadata"
             self.assertNotRegex(page.get_by_role("main").inner_text(), hidden)
@@ -95,7 +93,7 @@ class Tests(unittest.TestCase):
             click(page, "Refund 10.00 GBP")
             expect(page.locator(".effects")).to_contain_text("Another refund was made meanwhile")
             page.goto(shown)
-            expect_figures(page, "40.00", "4.00", "36.00", "10.00")
+            expect_figures(page, "36.00", "10.00")
             expect(rows(page, "Refunds")).to_have_count(1)
 
             page.set_viewport_size({"width": 375, "height": 800})
@@ -104,9 +102,7 @@ class Tests(unittest.TestCase):
             expect(notes).to_contain_text(["refund", "payment partly refunded"])
             row = list(csv.DictReader(io.StringIO(page.request.get(f"{listed}&format=csv").text())))
             columns = ["reference_text", "gross", "fee", "amount", "refunded"]
-            self.assertEqual(
-                [row[1][it] for it in columns], [order, "40.00", "4.00", "36.00", "10.00"]
-            )
+            self.assertEqual([row[1][it] for it in columns], [order, "", "", "36.00", "10.00"])
             page.goto(shown)
             click(page, "Refund", "Continue", "Refund 26.00 GBP")
             page.goto(shown)
@@ -154,7 +150,7 @@ class Tests(unittest.TestCase):
             expect(page.locator("#outcome")).to_contain_text("Voided")
             expect(page.locator(".facts")).to_contain_text("Captured50.00 GBPReleased30.00 GBP")
             rows(page, "Captures").get_by_role("link").click()
-            expect_figures(page, "50.00", "5.00", "45.00", "0.00")
+            expect_figures(page, "45.00", "0.00")
             click(page, "Refund the whole order", "Refund 50.00 GBP")
             expect(rows(page, "Shares")).to_contain_text(["45.00 GBP45.00", "5.00 GBP5.00"])
             expect(rows(page, "Refunds")).to_have_count(1)

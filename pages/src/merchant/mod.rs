@@ -8,9 +8,11 @@ pub mod takings;
 
 mod rows;
 
+use futures_util::future::join_all;
 use maud::{Markup, html};
+use tokio::time::{Instant, timeout_at};
 use tributary_client::{
-    AccountStatus, Balance, MerchantFunds, MerchantTotals, MerchantView, Money,
+    AccountStatus, Balance, MerchantFunds, MerchantTotals, MerchantView, Money, TimeMs,
 };
 use tributary_gateway::api_keys::Scope;
 use tributary_reports::{Term, word};
@@ -19,7 +21,7 @@ use crate::cell::{self, Tone};
 use crate::download;
 use crate::frame::{self, Live, Page, Part};
 use crate::table::Table;
-use crate::visit::{Failure, Outcome, Visit, capital};
+use crate::visit::{Failure, Outcome, READ_WAIT, Visit, capital};
 
 const TABS: [(&str, &str); 9] = [
     ("", "Balance"),
@@ -35,6 +37,8 @@ const TABS: [(&str, &str); 9] = [
 const LIST_ROWS: u32 = 50;
 /// One answer of the chain has this many. More are listed in the order of their opening.
 const SORTED_MAX: usize = 1_000;
+/// The payments of this many merchants are counted at a time.
+const COUNT_READS_MAX: usize = 8;
 
 /// A visit to the merchant that the address names.
 pub struct Shop<'a> {
@@ -108,11 +112,16 @@ pub async fn list(visit: Visit) -> Outcome {
     let mut table = Table::new("Merchants", &columns);
     let ids: Vec<_> = views.iter().take(LIST_ROWS as usize).map(|it| it.account).collect();
     visit.learn_names(&ids).await;
-    for view in views.iter().take(LIST_ROWS as usize) {
+    let (mut counts, deadline) = (Vec::new(), Instant::now() + READ_WAIT);
+    for some in views[..ids.len()].chunks(COUNT_READS_MAX) {
+        let reads = Vec::from_iter(some.iter().map(|it| payment_count(&visit, it, deadline)));
+        counts.extend(join_all(reads).await);
+    }
+    for (view, count) in views.iter().zip(counts) {
         table.push([
             visit.account(view.account).await,
             status(view.status),
-            cell::number(view.payments),
+            cell::or_none(count, cell::number),
             cell::money(&visit.money(view.received, view.asset).await),
             cell::money(&visit.money(view.balance, view.asset).await),
             cell::text(view.account),
@@ -126,8 +135,24 @@ pub async fn list(visit: Visit) -> Outcome {
         }
     };
     let page =
-        Page { title: "Merchants", part: Part::Merchants, live: Live::Always, csv: Some(&table) };
+        Page { title: "Merchants", part: Part::Merchants, live: Live::Slowly, csv: Some(&table) };
     page.show(&visit, &content)
+}
+
+/// The ledger's counter includes refunds and payouts, so a chain that has any is asked for its totals.
+/// `None` if it cannot tell them in time.
+async fn payment_count(visit: &Visit, view: &MerchantView, deadline: Instant) -> Option<u64> {
+    let (mut count, ever) = (0, [TimeMs::new(u64::MAX)]);
+    for proxy in &view.chains {
+        count += if proxy.counters.refunded.is_zero() {
+            proxy.counters.payments
+        } else {
+            let read = visit.client.history_totals(proxy.chain, view.account, &ever);
+            let Ok(Ok(Some(totals))) = timeout_at(deadline, read).await else { return None };
+            totals.value.first()?.payment_count
+        };
+    }
+    Some(count)
 }
 
 pub async fn proof(visit: Visit) -> Outcome {

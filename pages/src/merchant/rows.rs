@@ -12,11 +12,9 @@ use crate::table::Table;
 
 /// Deposits and transfers to the merchant, in addresses and in the column `kind` of CSV.
 const PAID_IN: &str = "paid in";
-const SALES_COLUMNS: [&str; 8] =
-    ["Time", "Order", "~Customer", "~Kind", "~State", "~>Gross", "~>Fee", ">Net"];
+const SALES_COLUMNS: [&str; 6] = ["Time", "Order", "~Customer", "~Kind", "~State", ">Amount"];
 /// For a list without sales.
-const OTHER_COLUMNS: [&str; 8] =
-    ["Time", "Reference", "~From or to", "~Kind", "~State", "!Gross", "!Fee", ">Amount"];
+const OTHER_COLUMNS: [&str; 6] = ["Time", "Reference", "~From or to", "~Kind", "~State", ">Amount"];
 const FILE_COLUMNS: [&str; 13] = [
     "Time",
     "Reference",
@@ -96,15 +94,12 @@ impl Row {
         let (kind, unusual) = (cell::text(order.kind()), order.refund_mark().or(on_its_way));
         let usual =
             cell::state(Tone::Quiet, if is_own_sale(shop, &order) { "paid" } else { "booked" });
-        let money = |sum: Amount| cell::money_or_dash(&shop.money(sum));
         vec![
             cell::time(order.entry.time),
             order.link().with_notes([Some(kind.clone()), unusual.clone()]),
             shop.visit.party(other).await,
             kind,
             unusual.unwrap_or(usual),
-            cell::or_none(order.gross(), money),
-            cell::or_none(order.fee(), money),
             change,
         ]
     }

@@ -1,6 +1,6 @@
-//! Payments as a shop thinks of them: with an order number, a fee and refunds.
+//! Payments as a shop thinks of them: with an order number, legs and refunds.
 //!
-//! The index tells the fees and refunds of a whole list at once. The ledger is asked for the rows that
+//! The index tells the legs and refunds of a whole list at once. The ledger is asked for the rows that
 //! the index does not reach, so a page has its figures also without the database.
 
 pub mod list;
@@ -22,7 +22,7 @@ use tributary_reports::PaymentWords;
 use crate::cell::{self, Cell, Tone};
 use crate::visit::{READ_WAIT, Visit};
 
-/// The ledger is asked for this many rows of one list. Further ones lack fee and refunds.
+/// The ledger is asked for this many rows of one list. Further ones lack legs and refunds.
 const LEDGER_ROWS_MAX: usize = 50;
 /// The index is asked for this many rows at a time.
 const INDEX_ROWS_MAX: usize = 500;
@@ -124,28 +124,18 @@ impl Order {
             && !is_to_dealer
     }
 
-    /// The ledger does not mark a marketplace's fee. The largest leg counts as the sale, and the others as shares of it.
-    pub fn is_share(&self) -> bool {
-        let largest = self.legs.iter().rev().max_by_key(|it| it.amount);
-        largest.is_some_and(|it| it.id != self.entry.payment.id)
-    }
-
+    /// `None` for a leg of a split: nothing tells whether the other legs are fees or other sales.
     pub fn gross(&self) -> Option<Amount> {
-        if self.is_share() {
-            return Some(self.entry.payment.amount);
-        }
-        let (first, others) = self.legs.split_first()?;
-        others.iter().try_fold(first.amount, |sum, it| sum.checked_add(it.amount))
+        (self.legs.len() == 1).then_some(self.entry.payment.amount)
     }
 
     pub fn fee(&self) -> Option<Amount> {
-        self.gross()?.checked_sub(self.entry.payment.amount)
+        self.gross().map(|_| Amount::ZERO)
     }
 
     /// A capture and a leg are payments to a shop.
     pub fn kind(&self) -> &'static str {
         match self.entry.receipt.link() {
-            _ if self.is_share() => "share",
             Some(Link::CaptureOf(_) | Link::LegOf(_)) => "payment",
             _ => PaymentWords::of(&self.entry.payment, &self.entry.receipt).shown,
         }

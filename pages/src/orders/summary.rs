@@ -1,10 +1,11 @@
-//! The upper part of a payment's page: parties, gross, fee, net, refunds, and the shop's own words.
+//! The upper part of a payment's page: parties, amount, refunds, and the shop's own words.
 
 use futures_util::future::join_all;
 use maud::{Markup, Render, html};
 use tributary_client::{AccountClass, AccountId, Amount, Link, OutcomeCode};
 use tributary_database::index::Entry;
 use tributary_database::texts::Metadata;
+use tributary_reports::PresentPayment;
 
 use super::list::state;
 use super::{Order, reach, related};
@@ -26,7 +27,12 @@ pub async fn facts(visit: &Visit, order: &Order) -> Vec<(&'static str, Markup)> 
             all.push((role(account, side), visit.party(account).await.render()));
         }
     }
-    all.push(("Time", cell::date_time(order.entry.time).render()));
+    let time =
+        PresentPayment::time_of(&visit.client, payment, &order.entry.receipt, order.entry.time);
+    all.push((
+        "Time",
+        time.await.map_or_else(|_| cell::text("not known just now"), cell::date_time).render(),
+    ));
     let link = |id, payer| cell::payment_id(id, payer).render();
     all.extend(match order.entry.receipt.link() {
         Some(Link::RefundOf(id)) => Some(("Refund of", link(id, payment.credit))),
@@ -57,13 +63,7 @@ pub fn figures(visit: &Visit, order: &Order) -> Markup {
         Some(sum) => cell::money(&visit.client.money(sum, payment.asset)).render(),
         None => html! { span.quiet { "not known" } },
     };
-    let has_shares = order.legs.len() > 2 && !order.is_share();
-    let figures = [
-        ("Gross", money(order.gross())),
-        (if has_shares { "Fee and other shares" } else { "Fee" }, money(order.fee())),
-        ("Net", money(Some(payment.amount))),
-        ("Refunded", money(order.refunded)),
-    ];
+    let figures = [("Amount", money(Some(payment.amount))), ("Refunded", money(order.refunded))];
     // The refund of an exchange needs quotes, which the pages do not ask for.
     let has_rest = !order.is_exchange() && order.refunded.is_some_and(|it| it < payment.amount);
     html! { @if order.is_sale() {
@@ -96,7 +96,7 @@ pub async fn sections(visit: &Visit, order: &Order) -> Markup {
         @if !found.captures.is_empty() { section {
             h2 { "Captures" }
             (followers(visit, "Captures", &found.captures))
-            (reach("Amounts are without fees. This list is complete", coverage))
+            (reach("Each amount is that of the first leg. This list is complete", coverage))
         } }
         @if order.legs.len() > 1 && visit.own_merchant().is_none() { (legs(visit, order).await) }
         (metadata(order.texts.metadata.as_ref()))
