@@ -14,6 +14,7 @@ use tributary_client::{
 
 use tributary_database::index::HoldStatus;
 use tributary_database::texts::Texts;
+use tributary_reports::PresentPayment;
 use tributary_reports::index::Index;
 use tributary_reports::{PaymentWords, party_word};
 
@@ -112,7 +113,12 @@ pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> R
 async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
     let PaymentArguments { id, proof, timeout, .. } = arguments;
     let client = connect_within(root, *timeout).await?.with_deadline(*timeout);
-    let report = payment_exchange::report_of(&client, *id).await?;
+    let mut report = payment_exchange::report_of(&client, *id).await?;
+    if let (Some(payment), Verdict::Committed(at) | Verdict::Refused(at)) =
+        (&report.payment, &mut report.verdict)
+    {
+        at.time = PresentPayment::time_of(&client, payment, &at.receipt, at.time).await?;
+    }
     if let Some(path) = proof {
         write(path, &Proof::Outcome(Box::new(prove(&client, report.id).await?)))?;
     }

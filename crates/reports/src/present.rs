@@ -7,11 +7,14 @@ use std::collections::{HashMap, HashSet};
 
 use futures_util::future::try_join_all;
 use tributary_client::{
-    AccountId, AskError, ChainId, Client, HistoryEntry, OutcomeCode, Payment, PaymentId,
+    AccountId, AskError, ChainId, Client, ExchangeStep, HistoryEntry, OutcomeCode, Payment,
+    PaymentId, PaymentKind, Receipt, TimeMs,
 };
 
 /// How many pending payments are asked for at a time.
 const READS_MAX: usize = 16;
+/// How far after an outcome the search for its debit begins.
+const CLOCK_SKEW_MS_MAX: u64 = 1_000;
 
 pub struct PresentPayment {
     pub chain: ChainId,
@@ -37,6 +40,33 @@ impl PresentPayment {
             try_join_all(reads).await?;
         }
         Ok(rows)
+    }
+
+    /// The time that lists and the payer's statement have for a payment whose latest outcome is in a
+    /// block of `block_time`. Money for another chain leaves its payer before that block. Other
+    /// payments cause no read.
+    pub async fn time_of(
+        client: &Client,
+        payment: &Payment,
+        receipt: &Receipt,
+        block_time: TimeMs,
+    ) -> Result<TimeMs, AskError> {
+        let may_end_transit = match payment.kind {
+            PaymentKind::Transfer => receipt.previous_debit.is_none() || receipt.code.is_refused(),
+            _ => receipt.exchange_step() == Some(ExchangeStep::Credited),
+        };
+        if !may_end_transit || !payment.debit.is_user() || !client.access().covers(payment.debit) {
+            return Ok(block_time);
+        }
+        let (made, windows) = (payment.id.time(), &client.genesis().parameters);
+        // The outcome can be that of the payee's chain, whose clock may be behind.
+        let last =
+            made.plus_ms(windows.id_window_back_ms).min(block_time.plus_ms(CLOCK_SKEW_MS_MAX));
+        let period = made.minus_ms(windows.id_window_ahead_ms)..last.plus_ms(1);
+        let is_debit = |it: &HistoryEntry| it.payment == *payment && it.receipt.code.is_pending();
+        let page =
+            Box::pin(client.payment_page(payment.debit, None, &period, 1, &is_debit)).await?;
+        Ok(page.entries.first().map_or(block_time, |it| it.1.time))
     }
 
     async fn update(&mut self, client: &Client) -> Result<(), AskError> {

@@ -7,6 +7,7 @@ use tributary_client::{
     OutcomeCode, OutcomeProof, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport,
     Verdict,
 };
+use tributary_reports::PresentPayment;
 use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
@@ -95,8 +96,9 @@ pub async fn get_payment(
 ) -> Result<Json<Payment>, Problem> {
     let (payment, at) = find(&caller, id, payer.find(&caller).await?).await?;
     let currency = caller.currency(payment.asset).await?;
-    let (client, mut shown) =
-        (caller.client(), Payment::recorded(&payment, currency, &at.receipt, at.time));
+    let client = caller.client();
+    let time = PresentPayment::time_of(&client, &payment, &at.receipt, at.time).await?;
+    let mut shown = Payment::recorded(&payment, currency, &at.receipt, time);
     if at.receipt.code == OutcomeCode::Held {
         shown = match with_state(&caller, &caller.api.index(), shown).await {
             Ok(hold) => hold,
