@@ -6,10 +6,11 @@
 use serde::Serialize;
 use tributary_client::messages::{Message, PayeeCheck, PayeeQuestion, Reply};
 use tributary_client::{
-    AccountClass, AccountId, AskError, AssetCode, Client, ResolveError, wall_clock,
+    AccountClass, AccountId, AccountStatus, AskError, AssetCode, AssetId, Client, ResolveError,
+    wall_clock,
 };
 use tributary_database::names::{ProfileKey, name_of_text};
-use tributary_screening::{Kind, Name, THRESHOLD_DEFAULT, score};
+use tributary_reports::payees::{Likeness, compare_names};
 use utoipa::ToSchema;
 
 use crate::api::Api;
@@ -17,13 +18,11 @@ use crate::messages::{refusal, reply};
 use crate::problem::Problem;
 
 const QUESTION_BYTES_MAX: usize = 8 << 10;
-/// The names have the same words, apart from their order, case, accents, titles and legal forms.
-const SAME_NAME: u8 = 100;
 
 #[derive(Debug, Clone, Serialize, ToSchema)]
 #[schema(as = PayeeCheck)]
 pub struct ShownPayeeCheck {
-    /// `no_match` also stands for an account that does not exist.
+    /// `no_match` also stands for an account that is closed or does not exist.
     #[schema(pattern = "^(match|close_match|no_match|not_possible)$")]
     result: &'static str,
     /// After a match.
@@ -90,9 +89,7 @@ async fn compare(
     question: &PayeeQuestion,
     needs_approval: bool,
 ) -> Result<PayeeCheck, Problem> {
-    let (Ok((account, _)), Ok(given)) =
-        (name_of_text(&question.account), Name::new(&question.name))
-    else {
+    let Ok((account, _)) = name_of_text(&question.account) else {
         return Ok(PayeeCheck::NoMatch);
     };
     let keys = [AccountClass::Hf, AccountClass::User]
@@ -102,36 +99,42 @@ async fn compare(
         let Some(known) = profiles.get(key).and_then(|it| it.display_name.as_ref()) else {
             continue;
         };
-        let kind = if key.is_user() { Kind::Person } else { Kind::Organization };
-        let points = Name::new(known).map_or(0, |known| score(&given, &known, kind));
-        if points < THRESHOLD_DEFAULT {
-            continue;
-        }
-        let found = match kind {
-            Kind::Person => api.client.resolve_user(&account).await,
+        let likeness = compare_names(&question.name, known, !key.is_user());
+        let found = match likeness {
+            Likeness::Different => continue,
+            _ if key.is_user() => api.client.resolve_user(&account).await,
             _ => api.client.resolve_merchant(&account).await,
         };
-        match found {
-            Ok(account) if points == SAME_NAME => {
-                let currency = currency_of(&api.client, account).await?;
-                return Ok(PayeeCheck::Match { account, needs_approval, currency });
-            }
-            Ok(_) if best == PayeeCheck::NoMatch => {
-                best = PayeeCheck::CloseMatch { name: known.clone() }
-            }
+        let account = match found {
+            Ok(account) => account,
             Err(ResolveError::Ask(error)) => return Err(error.into()),
             // A name from an old file has a profile of each type.
-            Ok(_) | Err(_) => {}
+            Err(_) => continue,
+        };
+        match (likeness, asset_unless_closed(&api.client, account).await?) {
+            (Likeness::Same, Some(asset)) => {
+                let currency = api.client.find_asset_by_id(asset).await?.map(|it| it.code);
+                return Ok(PayeeCheck::Match { account, needs_approval, currency });
+            }
+            // A customer must not get the payments of a closed merchant either.
+            (Likeness::Same, None) => break,
+            (_, Some(_)) if best == PayeeCheck::NoMatch => {
+                best = PayeeCheck::CloseMatch { name: known.clone() }
+            }
+            _ => {}
         }
     }
     Ok(best)
 }
 
-async fn currency_of(client: &Client, account: AccountId) -> Result<Option<AssetCode>, AskError> {
-    let asset = match account.is_user() {
-        true => client.account(account).await?.map(|it| it.value.asset),
-        false => client.payable_merchant(account).await?.map(|it| it.asset),
+/// A frozen account counts as open, because a check must not reveal a freeze.
+async fn asset_unless_closed(
+    client: &Client,
+    account: AccountId,
+) -> Result<Option<AssetId>, AskError> {
+    let found = match account.is_user() {
+        true => client.account(account).await?.map(|it| (it.value.asset, it.value.status)),
+        false => client.payable_merchant(account).await?.map(|it| (it.asset, it.status)),
     };
-    let Some(asset) = asset else { return Ok(None) };
-    Ok(client.find_asset_by_id(asset).await?.map(|it| it.code))
+    Ok(found.filter(|it| it.1 != AccountStatus::Closed).map(|it| it.0))
 }

@@ -1,5 +1,8 @@
 //! Finds the payee of a payment by an address such as `bob*bravo` and a name.
 
+mod names;
+mod words;
+
 use std::fmt;
 use std::str::FromStr;
 
@@ -9,6 +12,8 @@ use tributary_client::{
     AccountId, AskError, AssetCode, Client, InstitutionId, Key, Payment, PaymentId,
 };
 use tributary_database::names::name_of_text;
+
+pub use self::names::{Likeness, compare_names};
 
 pub const ADDRESS_CHARACTERS_MAX: usize = 255;
 

@@ -37,6 +37,8 @@ fn only_a_matching_name_is_paid_and_checks_list_no_customers() {
     bravo.open("customers", "nameless", None, 0);
     let shop = bravo.open("merchants", "shop", Some("Müller & Co"), 0);
     bravo.open("customers", "shop", Some("Müller & Co"), 0);
+    bravo.open("customers", "closed", Some("Jo Smith"), 0);
+    bravo.api.post("/v1/customers/closed/close", "", &json!({})).is(200, &json!({}));
 
     each_name_gets_its_answer(&alpha, &bob, &shop);
     let close = json!({"result": "close_match", "name": "Roberta Miller"});
@@ -101,6 +103,8 @@ fn each_name_gets_its_answer(alpha: &Bank, bob: &str, shop: &str) {
         ("bob", "Jo Smith"),
         ("eve", "Jo Smith"),
         ("nameless", "Jo Smith"),
+        ("closed", "Jo Smith"),
+        ("closed", "J Smith"),
         ("bob", "?"),
     ] {
         assert_eq!(check(alpha, &format!("{to}*bravo"), name).json, json!({"result": "no_match"}));
