@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use tributary_client::{TimeMs, wall_clock};
-use tributary_reports::times::{DAY_MS, iso};
+use tributary_reports::times::Zone;
 
 use super::float::Float;
 use super::takings::{MINUTE_MS, Takings};
@@ -18,10 +18,9 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 struct Period {
     key: &'static str,
     name: &'static str,
-    /// As Unix time.
-    start: u64,
-    bar_ms: u64,
-    bars: u64,
+    /// The start of each bar, and the end of the last one, as Unix time.
+    edges: Vec<u64>,
+    has_days: bool,
 }
 
 pub async fn page(visit: Visit) -> Outcome {
@@ -42,8 +41,8 @@ pub async fn page(visit: Visit) -> Outcome {
     let takings = visit.site.takings.of(id);
     let mut takings = takings.lock().await;
     let last: Vec<_> = float.proxies.iter().map(|it| (it.chain, it.value.last)).collect();
-    let periods = periods(now, visit.zone_ms);
-    let starts = periods.iter().flat_map(|it| (0..it.bars).map(|bar| it.start + bar * it.bar_ms));
+    let periods = periods(now, &visit.zone);
+    let starts = periods.iter().flat_map(|it| it.edges.iter().copied());
     let times = starts.filter(|time| *time <= now.get()).collect();
     let is_complete = takings.update(&visit.client, id, &last, (times, now)).await;
     let is_complete = is_complete.is_ok_and(|it| it);
@@ -78,22 +77,22 @@ fn funds(shop: &Shop<'_>) -> Markup {
 fn picture(shop: &Shop<'_>, takings: &Takings, periods: &[Period; 4], is_complete: bool) -> Markup {
     let visit = shop.visit;
     let wanted = visit.text("period");
-    let is_new = takings.sum(0..periods[0].start).payments == 0;
+    let is_new = takings.sum(0..periods[0].edges[0]).payments == 0;
     let usual = &periods[if is_new { 0 } else { 1 }];
     let chosen = periods.iter().find(|it| Some(it.key) == wanted.as_deref()).unwrap_or(usual);
     let label = |start: u64| {
-        let local = iso(TimeMs::new(start.saturating_add_signed(visit.zone_ms)));
-        local[if chosen.bar_ms == DAY_MS { 0..10 } else { 11..16 }].to_owned()
+        let local = visit.zone.iso(TimeMs::new(start));
+        local[if chosen.has_days { 0..10 } else { 11..16 }].to_owned()
     };
-    let start_of = |bar: u64| chosen.start + bar * chosen.bar_ms;
+    let (start_of, count) = (|bar: usize| chosen.edges[bar], chosen.edges.len() - 1);
     let bar = |number| {
         let sum = takings.sum(start_of(number)..start_of(number + 1));
         let (money, count) = (shop.money(sum.received), cell::count(sum.payments, "payment"));
         let title = Some(format!("{}: {money}, {count}", label(start_of(number))));
         Bar { value: sum.received.to_string().parse().ok(), title }
     };
-    let bars: Vec<_> = (0..chosen.bars).map(bar).collect();
-    let highest = (0..chosen.bars)
+    let bars: Vec<_> = (0..count).map(bar).collect();
+    let highest = (0..count)
         .zip(&bars)
         .max_by(|a, b| a.1.value.unwrap_or(0.0).total_cmp(&b.1.value.unwrap_or(0.0)));
     let highest = highest.map_or(0, |it| it.0);
@@ -101,7 +100,7 @@ fn picture(shop: &Shop<'_>, takings: &Takings, periods: &[Period; 4], is_complet
     html! { section.takings {
         h2 { "Received" }
         nav.periods aria-label="Period" { @for period in periods {
-            @let sum = takings.sum(period.start..u64::MAX);
+            @let sum = takings.sum(period.edges[0]..u64::MAX);
             a href=(visit.with("period", period.key)) aria-current=[(period.key == chosen.key).then_some("true")] {
                 span.label { (period.name) @if !is_complete { ", at least" } }
                 strong { (cell::money(&shop.money(sum.received))) }
@@ -110,25 +109,27 @@ fn picture(shop: &Shop<'_>, takings: &Takings, periods: &[Period; 4], is_complet
         } }
         p.scale { (cell::money(&highest)) }
         (chart::bars(&format!("Money received over time: {}", chosen.name), &bars))
-        p.axis aria-hidden="true" { @for bar in [0, chosen.bars / 2, chosen.bars - 1] { span { (label(start_of(bar))) } } }
+        p.axis aria-hidden="true" { @for bar in [0, count / 2, count - 1] { span { (label(start_of(bar))) } } }
     } }
 }
 
 /// Days are those of the reader's zone.
-fn periods(now: TimeMs, zone_ms: i64) -> [Period; 4] {
-    let now = now.get();
-    let midnight = now - now.saturating_add_signed(zone_ms) % DAY_MS;
-    let days = |key, name, bars: u64| Period {
+fn periods(now: TimeMs, zone: &Zone) -> [Period; 4] {
+    let midnight = |days| zone.midnight(now, days).get();
+    let days = |key, name, count: i64| Period {
         key,
         name,
-        start: midnight - (bars - 1) * DAY_MS,
-        bar_ms: DAY_MS,
-        bars,
+        edges: (1 - count..=1).map(midnight).collect(),
+        has_days: true,
     };
-    let start = now - now % MINUTE_MS - 59 * MINUTE_MS;
+    let steps = |key, name, start: u64, end: u64, bar_ms: u64| {
+        let edges = (0..=(end - start).div_ceil(bar_ms)).map(|bar| end.min(start + bar * bar_ms));
+        Period { key, name, edges: edges.collect(), has_days: false }
+    };
+    let next_minute = now.get() - now.get() % MINUTE_MS + MINUTE_MS;
     [
-        Period { key: "hour", name: "Last hour", start, bar_ms: MINUTE_MS, bars: 60 },
-        Period { key: "today", name: "Today", start: midnight, bar_ms: HOUR_MS, bars: 24 },
+        steps("hour", "Last hour", next_minute - HOUR_MS, next_minute, MINUTE_MS),
+        steps("today", "Today", midnight(0), midnight(1), HOUR_MS),
         days("week", "Last 7 days", 7),
         days("month", "Last 30 days", 30),
     ]
@@ -136,18 +137,20 @@ fn periods(now: TimeMs, zone_ms: i64) -> [Period; 4] {
 
 #[cfg(test)]
 mod tests {
-    use tributary_reports::times::parse_time;
+    use tributary_reports::times::{iso, parse_time};
 
     use super::*;
 
     #[test]
     fn a_day_begins_at_the_readers_midnight() {
         let now = parse_time("2026-03-10T20:30:30Z").unwrap();
-        let starts = |minutes: i64| {
-            periods(now, minutes * 60_000).map(|it| iso(TimeMs::new(it.start))[5..16].to_owned())
+        let starts = |zone: &str| {
+            periods(now, &zone.parse().unwrap())
+                .map(|it| iso(TimeMs::new(it.edges[0]))[5..16].to_owned())
         };
-        assert_eq!(starts(0), ["03-10T19:31", "03-10T00:00", "03-04T00:00", "02-09T00:00"]);
-        assert_eq!(starts(345)[1], "03-10T18:15");
-        assert_eq!(starts(-480)[1], "03-10T08:00");
+        assert_eq!(starts("UTC"), ["03-10T19:31", "03-10T00:00", "03-04T00:00", "02-09T00:00"]);
+        assert_eq!(starts("+05:45")[1], "03-10T18:15");
+        // Summer time has begun there on 8 March.
+        assert_eq!(starts("America/Los_Angeles")[1..3], ["03-10T07:00", "03-04T08:00"]);
     }
 }

@@ -12,6 +12,7 @@ use tributary_database::texts::Texts;
 
 use super::{Summary, Sums, WriteError};
 use crate::line::read_other_end;
+use crate::times::Zone;
 use crate::{Labels, Line, texts};
 
 /// The texts and names of so many movements are read together.
@@ -77,6 +78,7 @@ impl Source {
             account,
             asset: asset.ok_or(AskError::OtherAnswer { asked: "the assets" })?,
             period,
+            zone: Zone::UTC,
             chain,
             height,
             opening,
