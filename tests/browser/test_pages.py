@@ -102,6 +102,9 @@ class AMerchant(unittest.TestCase):
             unfold(page)
             self.assertRegex(page.locator(".timeline").inner_text(), r"signed by shard-\d, shard")
             self.assertIn(payment, verify(page))
+            page.goto("/app/merchants/kiosk/statement")
+            expect(page.get_by_label("Time zone")).to_have_value(re.compile("Asia/Kath?mandu"))
+            self.assertIn("+05:45,payment", page.request.get(f"{page.url}?format=csv").text())
             page.goto("/app/merchants/kiosk/proof")
             self.assertIn('"received":"1530"', verify(page))
 
@@ -111,6 +114,10 @@ class AMerchant(unittest.TestCase):
         demo.run("refund", roses, "12.00")
         demo.run("merchants", "--settled")
         pay("friday", "5.00", "issuer", "florist")
+        with demo.visit(demo.key("operator")) as page:
+            listed = page.request.get("/app/merchants?format=csv").text()
+            shops = csv.DictReader(io.StringIO(listed))
+            self.assertEqual([it["payments"] for it in shops if it["merchant"] == "florist"], ["2"])
         # Reading needs no script.
         with demo.visit(merchant_key("florist"), java_script_enabled=False) as page:
             for query, amounts in [
