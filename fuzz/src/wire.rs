@@ -322,6 +322,7 @@ fn queries() -> Vec<Query> {
         Query::ProveRecord(crate::samples::subject()),
         Query::ProveDocument(id),
         Query::ProveExchange(id),
+        Query::RefundedExchange(id),
         Query::Clearing(tributary_ledger::clearing::ClearingQuery::Schemes),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {

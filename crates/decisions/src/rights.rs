@@ -223,6 +223,7 @@ impl Reader {
             | AnswerValue::Holds(_)
             | AnswerValue::Key(_)
             | AnswerValue::Keys(_)
+            | AnswerValue::RefundedExchange(_)
             | AnswerValue::VoidedHolds(_)
             | AnswerValue::MerchantProfiles(_)
             | AnswerValue::Withheld => true,

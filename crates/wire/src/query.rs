@@ -204,6 +204,8 @@ pub enum Query {
     ProveExchange(PaymentId),
     /// The ledger's topology with its proof, on the HF chain.
     ProveTopology,
+    /// The id of the exchange that the exchange with this id refunds, on the chain that accepted the refund.
+    RefundedExchange(PaymentId),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -289,6 +291,7 @@ pub enum AnswerValue {
     Compliance(Box<ComplianceAnswer>),
     ExchangeProof(Option<Box<ExchangeProof>>),
     TopologyProof(Option<Box<TopologyProof>>),
+    RefundedExchange(Option<PaymentId>),
 }
 
 /// One page of events.

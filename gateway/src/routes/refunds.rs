@@ -155,7 +155,12 @@ impl NewRefund {
         }
         let amount = match self.amount {
             Some(amount) => amount,
-            None => self.rest(caller, &found, key.as_ref()).await?,
+            None => {
+                caller
+                    .client()
+                    .rest_to_refund(&found, key.as_ref().map(Text::to_key), self.id)
+                    .await?
+            }
         };
         let mut refund = found.refund(amount, self.refunded_before);
         if self.reference.is_some() {
@@ -225,18 +230,6 @@ impl NewRefund {
         };
         let is_of_id = problem.is(Code::UnknownPayment) && problem.0.field.is_none();
         Err(if is_of_id { problem.at("payment") } else { problem })
-    }
-
-    async fn rest(
-        &self,
-        caller: &Caller,
-        found: &Refundable,
-        key: Option<&Text>,
-    ) -> Result<Amount, Problem> {
-        let (paid, rest, key) = (found.payment, found.rest(), key.map(Text::to_key));
-        let first = caller.client().first_amount((paid.credit, paid.debit), key, self.id).await?;
-        // With the whole amount the chain says that nothing is left, not that the amount is zero.
-        Ok(first.unwrap_or(if rest.is_zero() { paid.amount } else { rest }))
     }
 }
 

@@ -34,6 +34,7 @@ fn the_rest_is_refunded_once(api: &Api) {
     refund("part", json!({"amount": null})).is(400, &json!({"field": "amount"}));
     refund("part", json!({"amount": "120"})).is(400, &json!({"field": "currency"}));
     refund("part", json!({"amount": "120", "currency": "GBP"})).is(201, &json!({}));
+    refund("part", json!({})).has_problem(422, "key_reused");
     let first = refund("rest", json!({"description": "broken"})).is(201, &json!({"amount": "380"}));
     let same = json!({"id": first.field("id"), "replayed": true, "description": "broken"});
     refund("rest", json!({"description": "other"})).is(201, &same);
@@ -44,6 +45,15 @@ fn the_rest_is_refunded_once(api: &Api) {
         let list = &api.get(&format!("{url}/refunds")).json["data"];
         list[0]["amount"] == "120" && list[1]["description"] == "broken"
     });
+
+    // The rest has the same amount as the part.
+    let other = json!({"payment": api.pay("halved", &payment(8)).field("id")});
+    let part = |amount: &str| with(other.clone(), &json!({"amount": amount, "currency": "GBP"}));
+    let half = refund("half", part("4")).is(201, &json!({})).field("id");
+    refund("half", other.clone()).is(422, &json!({"code": "key_reused", "first_id": half}));
+    refund("excess", part("9")).has_problem(402, "refund_exceeds_payment");
+    refund("excess", other.clone()).has_problem(422, "key_reused");
+    refund("other half", other).is(201, &json!({"amount": "4"}));
 
     let by_id = json!({"payment": api.pay("2", &payment(9)).field("id"), "id": new_payment_id()});
     for replayed in [false, true] {

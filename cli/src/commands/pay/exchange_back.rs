@@ -8,7 +8,7 @@ use thiserror::Error;
 use tributary_client::market::{Offer, QuoteRequest, Wanted};
 use tributary_client::{
     AccountId, Amount, AskError, Client, LookupError, Outcome, Payment, PaymentId, Position,
-    Receipt, RefundableExchange,
+    Receipt, RefundableExchange, reference_of,
 };
 
 use super::by_address::NOT_SUBMITTED;
@@ -122,10 +122,12 @@ impl ExchangeBack<'_> {
             found => found?,
         };
         let sent = Payment { id: first.id(), ..first.sent() };
-        let fits = (sent.id, sent.debit, sent.credit) == (id, paid.credit, paid.debit)
-            && self.amount.is_none_or(|it| it == sent.amount)
-            && (self.before.unwrap_or_default().checked_add(sent.amount))
-                .is_some_and(|it| it <= self.exchange.refunded);
+        let reference = options.reference.as_deref().map_or(paid.reference, reference_of);
+        let fits = (sent.id, sent.reference) == (id, reference)
+            && self.before.is_none_or(|before| {
+                before.checked_add(sent.amount).is_some_and(|it| it <= self.exchange.refunded)
+            })
+            && client.is_exchange_refund(&first, &self.exchange.exchange, self.amount).await?;
         let leg = if sent.debit.is_user() { &first.first } else { &first.last };
         let header = &first.block.header;
         let position =

@@ -85,14 +85,13 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
             ensure!(legs.len() < SPLIT_LEGS_MAX, WrongUsage(rule));
             let captured = submission(options).run(async |client| {
                 let HoldReport { payment, remaining, .. } = find(client, root, hold).await?;
-                let (accounts, whole) = ((payment.debit, payment.credit), payment.amount);
                 let (legs, payees) = find_legs(client, root, legs, payment.asset).await?;
                 let rest =
                     legs.iter().try_fold(remaining, |rest, leg| rest.checked_sub(leg.amount));
                 let rest = rest.unwrap_or_default();
                 let amount = match amount {
                     Some(text) => commands::amount(client, text, payment.asset).await?,
-                    None => options.rest_or_first_amount(client, accounts, rest, whole).await?,
+                    None => client.rest_to_capture(&payment, rest, options.key, options.id).await?,
                 };
                 let capture = Request::capture_with_legs(&payment, amount, legs);
                 let mut labels = HurriedLabels::new(client, root);

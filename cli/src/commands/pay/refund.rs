@@ -74,10 +74,9 @@ async fn prepare(client: &Client, root: &Path, arguments: &RefundArguments) -> R
     }
     let paid = found.payment;
     let (amount, before) = arguments.amounts(client, paid.asset).await?;
-    let accounts = (paid.credit, paid.debit);
     let amount = match amount {
         Some(amount) => amount,
-        None => options.rest_or_first_amount(client, accounts, found.rest(), paid.amount).await?,
+        None => client.rest_to_refund(&found, options.key, options.id).await?,
     };
     let mut labels = HurriedLabels::new(client, root);
     let mut prepared = Prepared::labelled(&mut labels, found.refund(amount, before)).await;

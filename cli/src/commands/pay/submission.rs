@@ -7,8 +7,7 @@ use anyhow::Result;
 use clap::Args;
 use tokio::task::JoinHandle;
 use tributary_client::{
-    AccountId, Amount, AmountText, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request,
-    reference_of,
+    AccountId, AmountText, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request, reference_of,
 };
 use tributary_reports::texts::SentTexts;
 
@@ -25,7 +24,7 @@ use crate::times::{parse_key_period, parse_timeout};
 pub struct SubmitOptions {
     /// Your own reference, of up to 255 characters. Above 16 bytes, the block has only its hash.
     #[arg(long, value_parser = parse_reference)]
-    reference: Option<String>,
+    pub reference: Option<String>,
     #[command(flatten)]
     texts: TextOptions,
     #[command(flatten)]
@@ -141,20 +140,6 @@ impl<'a> Submission<'a> {
 }
 
 impl SubmitOptions {
-    /// The amount for a command that takes "the rest" of `whole`. A retry must have the amount of
-    /// its first submission, which has changed the rest.
-    pub async fn rest_or_first_amount(
-        &self,
-        client: &Client,
-        (payer, payee): (AccountId, AccountId),
-        rest: Amount,
-        whole: Amount,
-    ) -> Result<Amount> {
-        let first = client.first_amount((payer, payee), self.key, self.id).await?;
-        // With the whole amount the chain says that nothing is left, not that the amount is zero.
-        Ok(first.unwrap_or(if rest.is_zero() { whole } else { rest }))
-    }
-
     pub fn apply(&self, request: Request, id: Option<PaymentId>) -> Request {
         let first = *request.payment();
         let id = id.unwrap_or(first.id);

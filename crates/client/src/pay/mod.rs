@@ -24,4 +24,5 @@ pub(crate) mod attempts;
 pub(crate) mod batches;
 pub(crate) mod lookup;
 pub(crate) mod reasons;
+mod rest;
 mod voids;

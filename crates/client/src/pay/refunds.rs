@@ -3,7 +3,6 @@
 use futures_util::future::BoxFuture;
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_ledger::{refund_account, refund_time};
-use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, ChainId, Link, OutcomeCode, PaymentId, PaymentKind, TimeMs,
@@ -13,7 +12,6 @@ use tributary_wire::query::{AnswerValue, Query};
 use crate::connect::client::Client;
 use crate::errors::AskError;
 use crate::pay::id::new_payment_id;
-use crate::pay::keys::Key;
 use crate::pay::lookup::LookupError;
 use crate::pay::request::Request;
 
@@ -149,28 +147,6 @@ impl Client {
         let mut legs = self.split_on(of.chain, split).await?.legs;
         legs.retain(|leg| leg.id != of.payment.id);
         Ok(legs)
-    }
-
-    /// The amount of the submission that has used this key, or else this id, between a customer and
-    /// a merchant. A request for "the rest" must repeat it, because it has changed the rest. Read
-    /// the rest before this.
-    ///
-    /// # Errors
-    /// [`AskError`] if the chain does not answer.
-    #[doc(hidden)]
-    pub async fn first_amount(
-        &self,
-        (payer, payee): (AccountId, AccountId),
-        key: Option<Key>,
-        id: Option<PaymentId>,
-    ) -> Result<Option<Amount>, AskError> {
-        let kept = match key {
-            Some(key) => self.kept_key(key, payer, payee).await?,
-            None => None,
-        };
-        let Some(id) = kept.map(|kept| kept.id).or(id) else { return Ok(None) };
-        let first = self.payment_at(routing_account(payer, payee), id).await?.map(|it| it.0);
-        Ok(first.filter(|it| (it.debit, it.credit) == (payer, payee)).map(|it| it.amount))
     }
 
     /// As [`Client::refunded`], for a payment whose block has the time `paid`. `None` if the chain no

@@ -226,6 +226,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::Blocks { .. }
         | Query::ProveBlock(_)
         | Query::ReceiptPath { .. }
+        | Query::RefundedExchange(_)
         | Query::VoidedHolds(_)
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));

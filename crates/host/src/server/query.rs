@@ -1,6 +1,8 @@
 //! Queries. They are answered after a read barrier, so reads never go back in time: under Raft by the
 //! leader, and under the Byzantine-tolerant engine by any member. A replica's status needs none.
 
+mod refunds;
+
 use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::{Position, TimeMs};
@@ -11,6 +13,7 @@ use tributary_wire::query::{
     Answer, AnswerValue, EventsFrom, PAGE_ENTRIES_MAX, Query, ReplicaStatus,
 };
 
+use self::refunds::refunded_exchange;
 use super::archive_reads::ArchiveReads;
 use super::receipts::ReceiptProofs;
 use super::{first_release, history, payment, prove, searches};
@@ -140,6 +143,7 @@ impl Queries {
             }
             Query::ProveDocument(id) => prove::document(self, chain, id).await?,
             Query::ProveExchange(id) => prove::exchange(self, chain, id).await?,
+            Query::RefundedExchange(id) => refunded_exchange(self, chain, reader, id).await?,
             Query::ProveTopology => prove::topology(self, chain).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,

@@ -111,6 +111,7 @@ impl Query {
             | Self::Blocks { .. }
             | Self::StuckSlots(_)
             | Self::ReceiptPath { .. }
+            | Self::RefundedExchange(_)
             | Self::VoidedHolds(_) => (Concerned, Asked),
             Self::Books | Self::Settlement => (Readers::All, Chains::All),
             Self::Status

@@ -133,6 +133,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("OutcomeCode", "float_too_low", OF_EXCHANGES),
     ("Query", "ProveExchange", NEW_REQUEST),
     ("AnswerValue", "ExchangeProof", NEW_REPLY),
+    ("Query", "RefundedExchange", NEW_REQUEST),
+    ("AnswerValue", "RefundedExchange", NEW_REPLY),
     ("Query", "Compliance", NEW_REQUEST),
     ("AnswerValue", "Compliance", NEW_REPLY),
     ("NodeRequest", "SealedPages", "needs rules version 8"),
