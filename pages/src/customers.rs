@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use tributary_client::{AccountId, AccountStatus};
 use tributary_gateway::api_keys::Scope;
 use tributary_gateway::onboarding;
+use tributary_reports::Blocked;
 
 use crate::act::Act;
 use crate::frame::{Live, Page, Part};
@@ -34,11 +35,12 @@ pub async fn list(visit: Visit) -> Outcome {
         let shown = it.texts.display_name.as_deref().or(name.as_deref());
         let other_name = cell::or_none(name.as_deref().filter(|it| Some(*it) != shown), cell::name);
         let shown = shown.map_or_else(|| cell::id(it.id), cell::name);
-        let unusual = (it.status != AccountStatus::Open).then(|| status(it.status));
+        let unusual = (it.status != AccountStatus::Open || !it.blocked.is_nothing())
+            .then(|| status(it.status, it.blocked));
         table.push([
             shown.linked(&url(it.id)).with_note(unusual),
             other_name.with_csv(cell::or_none(name.as_deref(), cell::text).csv),
-            status(it.status),
+            status(it.status, it.blocked),
             cell::money(&visit.money(it.balance, it.asset).await),
             cell::text(it.id),
         ]);
@@ -65,9 +67,9 @@ pub async fn list(visit: Visit) -> Outcome {
         .show(&visit, &content)
 }
 
-pub fn buttons(visit: &Visit, id: AccountId, status: AccountStatus) -> Markup {
+pub fn buttons(visit: &Visit, id: AccountId, status: AccountStatus, blocked: Blocked) -> Markup {
     html! { p.actions {
-        @if status == AccountStatus::Open { (withdrawals::acts::request_button(visit, id)) }
+        @if blocked.status(status) == AccountStatus::Open { (withdrawals::acts::request_button(visit, id)) }
         @if visit.require(Scope::Accounts).is_ok() {
             @if status == AccountStatus::Open { a.button href={ (url(id)) "/freeze" } { "Freeze" } }
             @if status == AccountStatus::Frozen { a.button href={ (url(id)) "/unfreeze" } { "Unfreeze" } }
@@ -87,7 +89,7 @@ pub async fn unfreeze(visit: Visit, request: Request) -> Outcome {
         request,
         AccountStatus::Open,
         "Unfreeze the account",
-        "can pay and be paid again.",
+        "can pay and be paid again, unless a regulator has blocked the account.",
     )
     .await
 }

@@ -4,10 +4,12 @@ use std::sync::atomic::Ordering;
 
 use axum::response::{IntoResponse, Redirect};
 use maud::{Markup, Render, html};
-use tributary_client::{AccountClass, AccountView, ChainId, HistoryEntry, PaymentCursor, TimeMs};
+use tributary_client::{
+    AccountClass, AccountView, AskError, Balance, ChainId, HistoryEntry, PaymentCursor, TimeMs,
+};
 use tributary_gateway::api_keys::Scope;
 use tributary_gateway::{Account, onboarding};
-use tributary_reports::PresentPayment;
+use tributary_reports::{Blocked, PresentPayment};
 
 use crate::frame::{self, Live, Page, Part};
 use crate::merchant::status;
@@ -73,8 +75,10 @@ async fn head(visit: &Visit, view: &AccountView) -> Outcome<Markup> {
         false => onboarding::AccountTexts::default(),
     };
     visit.lacks_texts.fetch_or(texts.texts_missing == Some(true), Ordering::Relaxed);
+    let blocked =
+        if id.is_user() { Blocked::read(&visit.client, id).await? } else { Blocked::default() };
     let mut facts = vec![
-        ("State", status(view.status).render()),
+        ("State", status(view.status, blocked).render()),
         ("Came in", cell::money(&visit.money(view.credits, view.asset).await).render()),
         ("Went out", cell::money(&visit.money(view.debits, view.asset).await).render()),
     ];
@@ -83,11 +87,30 @@ async fn head(visit: &Visit, view: &AccountView) -> Outcome<Markup> {
         @if let Some(text) = &texts.description { p.lead.prose { (text.as_str()) } }
         section.hero aria-label="Balance" {
             p.big { (cell::money(&visit.money(view.balance, view.asset).await)) " " span.label { "balance" } }
+            @if id.is_user() { (available(visit, view, blocked).await?) }
         }
         (frame::facts(&facts))
-        @if is_own { (customers::buttons(visit, id, view.status)) }
+        @if is_own { (customers::buttons(visit, id, view.status, blocked)) }
         (summary::metadata(texts.metadata.as_ref()))
     })
+}
+
+/// Empty if the whole balance is available.
+async fn available(visit: &Visit, view: &AccountView, blocked: Blocked) -> Outcome<Markup> {
+    let holds = match visit.client.holds(view.account, None).await {
+        // Older programs have no holds.
+        Err(AskError::Refused(_)) => None,
+        read => read?.map(|it| it.value),
+    };
+    let money = |minor: Balance| cell::money(&visit.client.money(minor, view.asset));
+    Ok(
+        html! { @if let Some(holds) = holds.filter(|it| !it.held.is_zero() || !blocked.is_nothing()) { p #available {
+            strong { (money(blocked.available(holds.available))) } " is available."
+            @if !holds.held.is_zero() { " " (money(holds.held.into())) " is on hold." }
+            @if blocked.0.is_blocked { " A regulator has blocked the account." }
+            @else if !blocked.is_nothing() { " A regulator has blocked " (money(blocked.0.amount.into())) "." }
+        } } },
+    )
 }
 
 async fn purchases(visit: &Visit, entries: Vec<(ChainId, HistoryEntry)>) -> Outcome<Table> {

@@ -67,6 +67,13 @@ fn funds(shop: &Shop<'_>) -> Markup {
     let (funds, money) = (shop.funds(), |minor| cell::money(&shop.money(minor)));
     html! {
         p.big { (money(funds.available)) " " span.label { "available" } }
+        @if !shop.blocked.is_nothing() { p #blocked {
+            "The balance is " (money(shop.view.balance)) ". "
+            // A merchant does not learn of orders.
+            @if shop.visit.own_merchant().is_some() { "Not all of it is available. Ask your provider." }
+            @else if shop.blocked.0.is_blocked { "A regulator has blocked the account." }
+            @else { "A regulator has blocked " (money(shop.blocked.0.amount.into())) "." }
+        } }
         @if !funds.float.is_zero() { p #float {
             "Your balance is " (money(shop.view.balance)) ". Of that, " (money(funds.float))
             " is kept for refunds, as your " a href={ (shop.url()) "/float" } { "float" } "."

@@ -77,8 +77,9 @@ impl Float {
 
     fn alert_list(&self, shop: &Shop<'_>) -> Vec<(Tone, &'static str, Markup)> {
         let mut all = Vec::new();
-        if shop.view.status != AccountStatus::Open {
-            let text = html! { "This account is " (word(shop.view.status)) ". Ask your provider." };
+        let status = shop.blocked.status(shop.view.status);
+        if status != AccountStatus::Open {
+            let text = html! { "This account is " (word(status)) ". Ask your provider." };
             all.push((Tone::Bad, "No payments", text));
         }
         if self.late_since(shop).is_some() {

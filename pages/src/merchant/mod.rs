@@ -15,7 +15,7 @@ use tributary_client::{
     AccountStatus, Balance, MerchantFunds, MerchantTotals, MerchantView, Money, TimeMs,
 };
 use tributary_gateway::api_keys::Scope;
-use tributary_reports::{Term, word};
+use tributary_reports::{Blocked, Term, word};
 
 use crate::cell::{self, Tone};
 use crate::download;
@@ -44,6 +44,7 @@ const COUNT_READS_MAX: usize = 8;
 pub struct Shop<'a> {
     pub visit: &'a Visit,
     pub view: MerchantView,
+    pub blocked: Blocked,
     name: String,
 }
 
@@ -54,7 +55,7 @@ impl<'a> Shop<'a> {
         let view = found.ok_or_else(no_such_merchant)?.value;
         visit.caller.currency(view.asset).await?;
         let name = visit.name(id).await.unwrap_or_else(|| view.name.to_string());
-        Ok(Self { visit, view, name })
+        Ok(Self { visit, view, blocked: Blocked::read(&visit.client, id).await?, name })
     }
 
     pub fn money(&self, minor: impl Into<Balance>) -> Money {
@@ -62,7 +63,9 @@ impl<'a> Shop<'a> {
     }
 
     pub fn funds(&self) -> MerchantFunds {
-        MerchantFunds::of(&self.view)
+        let mut funds = MerchantFunds::of(&self.view);
+        funds.available = self.blocked.available(funds.available);
+        funds
     }
 
     pub fn url(&self) -> String {
@@ -117,10 +120,11 @@ pub async fn list(visit: Visit) -> Outcome {
         let reads = Vec::from_iter(some.iter().map(|it| payment_count(&visit, it, deadline)));
         counts.extend(join_all(reads).await);
     }
-    for (view, count) in views.iter().zip(counts) {
+    let all_blocked = Blocked::read_all(&visit.client, &ids).await?;
+    for ((view, count), blocked) in views.iter().zip(counts).zip(all_blocked) {
         table.push([
             visit.account(view.account).await,
-            status(view.status),
+            status(view.status, blocked),
             cell::or_none(count, cell::number),
             cell::money(&visit.money(view.received, view.asset).await),
             cell::money(&visit.money(view.balance, view.asset).await),
@@ -171,7 +175,13 @@ pub async fn proof(visit: Visit) -> Outcome {
     shop.show("Proof", Live::Events(shop.view.account), Some(&table), &content)
 }
 
-pub fn status(status: AccountStatus) -> cell::Cell {
+pub fn status(status: AccountStatus, blocked: Blocked) -> cell::Cell {
+    let status = blocked.status(status);
+    if !blocked.is_nothing() {
+        let what = if blocked.0.is_blocked { "blocked" } else { "amount blocked" };
+        let shown = cell::state(Tone::Bad, format!("{}, {what}", word(status)));
+        return shown.with_csv(cell::text(word(status)).csv);
+    }
     let tone = if status == AccountStatus::Open { Tone::Quiet } else { Tone::Bad };
     cell::state(tone, word(status))
 }

@@ -92,6 +92,7 @@ impl Row {
         let Self { order, other, change, is_settled } = self;
         let on_its_way = (!is_settled).then(|| cell::state(Tone::Waiting, "on its way"));
         let (kind, unusual) = (cell::text(order.kind()), order.refund_mark().or(on_its_way));
+        let unusual = unusual.or_else(|| crate::withdrawals::mark(&order.texts));
         let usual =
             cell::state(Tone::Quiet, if is_own_sale(shop, &order) { "paid" } else { "booked" });
         vec![

@@ -45,7 +45,7 @@ fn an_order_blocks_and_seizes_once_and_no_merchant_learns_of_it() {
     let (mut api, cluster) = market();
     let block = order("case-1", &json!({"measure": "block"}));
     api.post("/v1/orders", "", &block).has_problem(403, "forbidden");
-    api.key = new_key(&cluster, "--scopes", "pay,read,compliance");
+    api.key = new_key(&cluster, "--scopes", "pay,read,compliance,admin");
     api.post("/v1/dry-runs/orders", "", &block).blames("regulator", "no regulator");
     appoint(&cluster);
     api.post("/v1/orders", "", &block).blames("expires_ms", "missing");
@@ -59,6 +59,7 @@ fn an_order_blocks_and_seizes_once_and_no_merchant_learns_of_it() {
     dry(1, json!("debit_account_frozen"));
     api.pay("blocked", &payment(1)).has_problem(402, "debit_account_frozen");
     assert!(api.browser().page("accounts/ann").contains("neither pay nor be paid"));
+    every_view_shows_the_block(&api, &cluster);
     let lifts = json!({"regulator": "court", "id": "case-1"});
     enforce(&api, order("case-2", &json!({"measure": "lift", "lifts": lifts})));
     enforce(&api, order("case-3", &json!({"measure": "block_amount", "amount": "9000"})));
@@ -66,6 +67,8 @@ fn an_order_blocks_and_seizes_once_and_no_merchant_learns_of_it() {
     dry(1_001, json!("insufficient_funds"));
     let restricted = json!({"is_blocked": false, "blocked_amount": "9000"});
     api.get("/v1/customers/ann/compliance").is(200, &restricted);
+    let rest = json!({"status": "open", "balance": "10000", "available": "1000"});
+    api.get("/v1/customers/ann").is(200, &restricted).is(200, &rest);
 
     let seize = json!({"measure": "seize", "amount": "2500", "to": "platform"});
     let seized = enforce(&api, order("case-4", &seize));
@@ -84,7 +87,10 @@ fn an_order_blocks_and_seizes_once_and_no_merchant_learns_of_it() {
     assert!(api.browser().page("orders").contains("lift case-1"));
     assert!(api.browser().page(&format!("payments/{id}")).contains("Seized by"));
 
+    a_blocked_merchant_sends_nothing(&api, &cluster);
     api.key = new_key(&cluster, "--merchant", "platform");
+    api.get("/v1/merchants/platform").is(200, &json!({"available": "0", "is_blocked": null}));
+    assert!(!api.browser().page("merchants/platform").contains("regulator"));
     api.get(&format!("{path}/proof")).has_problem(403, "forbidden");
     for path in [&path, "/v1/payments", "/v1/events"] {
         let text = api.get(path).text;
@@ -93,5 +99,35 @@ fn an_order_blocks_and_seizes_once_and_no_merchant_learns_of_it() {
     for path in [&format!("payments/{id}"), "merchants/platform/payments"] {
         let page = api.browser().page(path);
         assert!(page.contains(&id) && !page.to_lowercase().contains("seiz"), "{page}");
+    }
+}
+
+fn every_view_shows_the_block(api: &Api, cluster: &Cluster) {
+    let blocked = json!({"status": "frozen", "is_blocked": true});
+    api.get("/v1/customers/ann").is(200, &blocked).is(200, &json!({"available": "0"}));
+    api.post("/v1/customers/ann/unfreeze", "", &json!({})).is(200, &blocked);
+    assert_eq!(api.get("/v1/customers?search=ann").json["data"][0]["is_blocked"], true);
+    assert!(api.browser().page("customers").contains("frozen, blocked"));
+    cluster.says("accounts show ann", 0, &["frozen", "available 0.00 GBP"]);
+    for command in ["accounts reopen ann", "accounts list"] {
+        cluster.says(command, 0, &["frozen, blocked by a regulator"]);
+    }
+}
+
+fn a_blocked_merchant_sends_nothing(api: &Api, cluster: &Cluster) {
+    cluster.run(&["merchants", "--settled"]);
+    let new = json!({"merchant": "platform", "amount": "1", "currency": "GBP"});
+    let id = api.post("/v1/withdrawals", "w", &new).is(201, &json!({})).field("id");
+    enforce(
+        api,
+        order("case-5", &json!({"measure": "block", "customer": null, "merchant": "platform"})),
+    );
+    api.post(&format!("/v1/withdrawals/{id}/sent"), "", &json!({})).has_problem(422, "wrong_state");
+    let blocked =
+        json!({"status": "frozen", "is_blocked": true, "balance": "2499", "available": "0"});
+    api.get("/v1/merchants/platform").is(200, &blocked);
+    assert!(api.browser().page("merchants/platform").contains("regulator has blocked"));
+    for command in ["merchants show platform", "merchants list"] {
+        cluster.says(command, 0, &["frozen, blocked by a regulator"]);
     }
 }
