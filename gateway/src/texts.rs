@@ -83,8 +83,20 @@ pub async fn erase_payment(caller: &Caller, id: PaymentId) -> Result<bool, Probl
     let stored = Box::pin(caller.api.texts.references.store()).await;
     let erased = Box::pin(texts::erase_payment(&caller.client(), &caller.api.database, id)).await;
     stored?;
-    erased.map_err(|error| match error {
+    erased.map_err(problem_of)
+}
+
+pub async fn erase_merchant(caller: &Caller, merchant: AccountId) -> Result<(), Problem> {
+    let stored = Box::pin(caller.api.texts.references.store()).await;
+    let erased =
+        Box::pin(texts::erase_merchant(&caller.client(), &caller.api.database, merchant)).await;
+    stored?;
+    erased.map_err(problem_of)
+}
+
+fn problem_of(error: TextError) -> Problem {
+    match error {
         TextError::Ask(error) => error.into(),
         TextError::Database(error) => error.into(),
-    })
+    }
 }

@@ -14,7 +14,7 @@ use tributary_reports::texts::{self, READ_TIME_MAX, SentTexts, printable};
 use crate::connect::connect;
 use crate::database::open;
 use crate::exit::{WrongUsage, tell};
-use crate::names::{Name, find_customer};
+use crate::names::{Name, find_customer, find_merchant};
 use crate::output::{Format, Rows, print};
 
 pub const MISSING: &str = "warning: texts are missing, because the database does not answer: see `tributary database status`";
@@ -43,6 +43,9 @@ pub struct EraseArguments {
     /// Erase the texts of all payments from and to this customer.
     #[arg(long)]
     customer: Option<Name>,
+    /// Erase the texts of this merchant's withdrawals, and of all payments in its history.
+    #[arg(long)]
+    merchant: Option<Name>,
 }
 
 impl TextOptions {
@@ -174,8 +177,12 @@ pub async fn erase(root: &Path, arguments: &EraseArguments, format: Format) -> R
         };
         texts::erase_customer(&database, customer).await.context(again)?;
         ("customer", customer.to_string())
+    } else if let Some(name) = &arguments.merchant {
+        let merchant = find_merchant(&client, root, name).await?.id;
+        Box::pin(texts::erase_merchant(&client, &database, merchant)).await.context(again)?;
+        ("merchant", merchant.to_string())
     } else {
-        let id = arguments.id.context("give an id, or --customer")?;
+        let id = arguments.id.context("give an id, --customer or --merchant")?;
         let is_known = texts::erase_payment(&client, &database, id).await.context(again)?;
         ensure!(is_known, "no payment and no text has the id {id}");
         ("payment", id.to_string())

@@ -1,9 +1,9 @@
-//! Erases the texts of one payment, or of all payments of a customer.
+//! Erases the texts of one payment, or of all payments of a customer or merchant.
 
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use tributary_client::PaymentId;
+use tributary_client::{AccountClass, PaymentId};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -13,12 +13,14 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{Nothing, Query, Segment};
+use crate::onboarding::own_account;
 use crate::problem::Problem;
 
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(erase_payment_texts))
         .routes(routes!(erase_customer_payment_texts))
+        .routes(routes!(erase_merchant_payment_texts))
 }
 
 /// Erase a payment's texts
@@ -58,4 +60,24 @@ async fn erase_customer_payment_texts(
     let customer = caller.customer(customer).await.map_err(in_path)?;
     caller.log_act("erase the texts of a customer's payments", &customer.to_string()).await?;
     caller.api.erase_texts_of_customer(customer).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+/// Erase the texts of all payments of a merchant
+///
+/// It covers its withdrawals, also refused ones, and all payments in its history. The time grows with
+/// that history. Scope `admin`.
+#[utoipa::path(delete, path = "/v1/merchants/{merchant}/payment-texts", tag = "accounts", params(
+    ("merchant" = String, Path, description = "A name or an id.", example = "m1"),
+), responses(
+    (status = 204, description = "They are erased. The payments stay."),
+))]
+async fn erase_merchant_payment_texts(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+) -> Result<StatusCode, Problem> {
+    caller.require(Scope::Admin)?;
+    let merchant = own_account(&caller, AccountClass::Hf, merchant).await?;
+    caller.log_act("erase the texts of a merchant's payments", &merchant.to_string()).await?;
+    crate::texts::erase_merchant(&caller, merchant).await.map(|()| StatusCode::NO_CONTENT)
 }

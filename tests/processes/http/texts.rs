@@ -204,4 +204,16 @@ fn erased_texts_stay_erased(api: &Api, cluster: &Cluster) {
     erase("/v1/customers/ann/payment-texts").is(204, &json!({}));
     api.pay("/v1/payments", &order("paid")).is(201, &erased());
     assert!(!is_on_disk(cluster, "für Zo") && !is_on_disk(cluster, "order-2026-12"));
+
+    let sale = api.pay("sale", &order("Sledge")).is(201, &shown("Sledge")).field("id");
+    let other = api.pay("other", &with(order("Globe"), &json!({"payee": "platform"}))).field("id");
+    let withdrawal = json!({"merchant": "shop", "amount": "999999", "currency": "GBP", "metadata": {"iban": "GB00TEST"}});
+    api.post("/v1/withdrawals", "refused", &withdrawal).has_problem(402, "insufficient_funds");
+    assert!(is_on_disk(cluster, "GB00TEST"));
+    erase("/v1/merchants/shop/payment-texts").is(204, &json!({}));
+    read(api, &sale).is(200, &erased());
+    assert!(!is_on_disk(cluster, "GB00TEST") && !is_on_disk(cluster, "Sledge"));
+    read(api, &other).is(200, &shown("Globe"));
+    cluster.says("payments erase --merchant platform", 0, &["erased"]);
+    read(api, &other).is(200, &erased());
 }

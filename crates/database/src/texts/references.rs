@@ -65,6 +65,11 @@ impl ReferenceKey {
         Self { account, reference: reference.0, other }
     }
 
+    /// The key of a transfer in the other direction, whose reference a return inherits.
+    const fn reversed(self) -> Self {
+        Self { account: self.other, other: self.account, ..self }
+    }
+
     /// A few hashes in a million spell a text by chance. So only a short text is beyond doubt.
     pub(super) fn may_have_text(&self) -> bool {
         let is_short = self.reference.ends_with(&[0; 3]);
@@ -110,8 +115,12 @@ impl Database {
         texts: &'a mut [Texts],
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let keys: BTreeSet<_> =
-                of.iter().map(Subject::reference_key).filter(ReferenceKey::may_have_text).collect();
+            let keys: BTreeSet<_> = of
+                .iter()
+                .map(Subject::reference_key)
+                .filter(ReferenceKey::may_have_text)
+                .flat_map(|key| [key, key.reversed()])
+                .collect();
             if keys.is_empty() {
                 return Ok(());
             }
@@ -129,7 +138,8 @@ impl Database {
                 found.insert(ReferenceKey::read(&row)?, row.optional::<Vec<u8>>(3)?);
             }
             for (subject, texts) in of.iter().zip(texts) {
-                match found.get(&subject.reference_key()) {
+                let key = subject.reference_key();
+                match found.get(&key).or_else(|| found.get(&key.reversed())) {
                     Some(Some(text)) => {
                         texts.reference_text = Some(String::from_utf8_lossy(text).into())
                     }

@@ -76,6 +76,7 @@ fn the_right_texts_count_and_erased_ones_stay_erased() {
         rivals_under_one_id(&db).await;
         erasure_of_a_payment(&db).await;
         erasure_of_a_customer(&db).await;
+        a_return_shares_the_reference_of_its_transfer(&db).await;
         files_of_a_killed_process(&db).await;
         a_backlog_of_files(&db).await;
         retention(&db).await;
@@ -131,6 +132,16 @@ async fn erasure_of_a_payment(db: &Database) {
     let new = after(DAY_MS + 1);
     attach(db, new, "new").await;
     assert_eq!(described(db, new).await, "new");
+}
+
+async fn a_return_shares_the_reference_of_its_transfer(db: &Database) {
+    let sent = subject("dee", "eve");
+    let back = Subject { reference: sent.reference, ..subject("eve", "dee") };
+    db.store_references(vec![long(&sent, 1)]).await.unwrap();
+    assert_eq!(read(db, back).await.reference_text.as_deref(), Some("long\0text"));
+    assert_eq!(read(db, Subject { payee: account("cy"), ..back }).await, Texts::default());
+    db.erase_payment_texts(sent.id, &[sent]).await.unwrap();
+    assert_eq!(read(db, back).await, Texts { is_erased: true, ..Texts::default() });
 }
 
 async fn erasure_of_a_customer(db: &Database) {

@@ -2,13 +2,18 @@
 
 use futures_util::future::try_join_all;
 use thiserror::Error;
-use tributary_client::{AccountId, AskError, Client, PaymentId, Verdict, wall_clock};
+use tributary_client::{
+    AccountId, AskError, Client, HistoryEntry, Link, PaymentId, TimeMs, Verdict, wall_clock,
+};
 use tributary_database::Database;
-use tributary_database::texts::{Execution, OpenSubmission, Spool, TextChanges};
+use tributary_database::texts::{
+    Execution, OpenSubmission, Spool, Subject, TextChanges, inline_text,
+};
 
 use super::sent::recorded;
 
 const READS_MAX: usize = 32;
+const HISTORY_PAGE_ENTRIES: usize = 500;
 /// How long after the end of an id's window the sweep first asks for it.
 const SWEEP_DELAY_MS: u64 = 60_000;
 
@@ -41,6 +46,41 @@ pub async fn erase_customer(
 ) -> tributary_database::Result<()> {
     database.erase_customer_texts(customer, wall_clock()).await?;
     clear_files(database).await
+}
+
+/// Of the merchant's own requests, such as withdrawals, and of all payments in its history with their holds.
+/// After an error, call it again.
+pub async fn erase_merchant(
+    client: &Client,
+    database: &Database,
+    merchant: AccountId,
+) -> Result<(), TextError> {
+    // Texts of requests without a customer are stored under the merchant. Only the ledger knows the others.
+    erase_customer(database, merchant).await?;
+    let (always, mut cursor) = (TimeMs::new(0)..TimeMs::new(u64::MAX), None);
+    loop {
+        let all = |_: &HistoryEntry| true;
+        let page =
+            client.payment_page(merchant, cursor.as_ref(), &always, HISTORY_PAGE_ENTRIES, &all);
+        let (page, mut subjects) = (Box::pin(page).await?, Vec::new());
+        for (_, HistoryEntry { payment, receipt, .. }) in &page.entries {
+            subjects.push(Subject::from(payment));
+            if let Some(Link::CaptureOf(hold)) = receipt.link() {
+                let hold = client.payment_at(payment.debit, hold).await?;
+                subjects.extend(hold.map(|(hold, _)| Subject::from(&hold)));
+            }
+        }
+        for (subject, texts) in subjects.iter().zip(database.texts(&subjects).await?) {
+            let is_long = texts.reference_text.as_deref() != inline_text(&subject.reference);
+            if is_long || texts.description.is_some() || texts.metadata.is_some() {
+                database.erase_payment_texts(subject.id, &[*subject]).await?;
+            }
+        }
+        cursor = page.next;
+        if cursor.is_none() {
+            return Ok(clear_files(database).await?);
+        }
+    }
 }
 
 async fn clear_files(database: &Database) -> tributary_database::Result<()> {
