@@ -63,6 +63,8 @@ pub struct WithdrawalSelection {
     pub state: Option<WithdrawalState>,
     pub booked_since: Option<TimeMs>,
     pub only_owed: bool,
+    pub from: Option<TimeMs>,
+    pub before: Option<TimeMs>,
     /// The time of request and the id of the last row of the page before.
     pub after: Option<(TimeMs, String)>,
 }
@@ -183,6 +185,8 @@ impl Database {
                 .then(|| sql!("AND is_returning = 1 AND state IN ('requested', 'sent')")),
             wanted.account.map(|it| sql!("AND account = ?", it)),
             wanted.state.map(|it| sql!("AND state = ?", it.as_str())),
+            wanted.from.map(|it| sql!("AND requested >= ?", it)),
+            wanted.before.map(|it| sql!("AND requested < ?", it)),
             wanted.booked_since.map(|it| sql!("AND booked >= ?", it)),
             wanted.after.as_ref().map(|(time, id)| sql!("AND (requested, id) < (?, ?)", time, id)),
             Some(sql!("ORDER BY requested DESC, id DESC LIMIT ?", limit)),

@@ -76,6 +76,9 @@ pub struct WithdrawalFilter {
     pub state: Option<WithdrawalState>,
     pub only_lost: bool,
     pub only_owed: bool,
+    /// These two select by the time of the request.
+    pub from: Option<TimeMs>,
+    pub before: Option<TimeMs>,
     pub after: Option<WithdrawalId>,
     pub limit: usize,
 }

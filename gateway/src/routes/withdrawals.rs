@@ -7,7 +7,7 @@ use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use tributary_client::{AccountId, Amount, AssetCode, PaymentId, new_payment_id};
 use tributary_database::texts::{Description, Metadata};
-use tributary_reports::times::iso;
+use tributary_reports::times::{DayOrTime, Zone, iso};
 use tributary_reports::withdrawals::WithdrawalRequest;
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -15,7 +15,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::dry_runs::{self, DryRun};
-use super::lists::{page_limit, with_cursor};
+use super::lists::{page_limit, period, with_cursor};
 use super::payments::{Headers, reference};
 use super::signers::PaymentSignatures;
 use crate::accounts::Account;
@@ -102,6 +102,15 @@ struct Filter {
     /// If `true`, only those whose return has begun and is not booked.
     #[param(nullable = false)]
     owed: Option<bool>,
+    /// Requested on or after this day or time.
+    #[param(value_type = Option<String>, nullable = false)]
+    from: Option<Parsed<DayOrTime>>,
+    /// Requested before this day or time.
+    #[param(value_type = Option<String>, nullable = false)]
+    before: Option<Parsed<DayOrTime>>,
+    /// Of the days, such as `Europe/London`. The default is UTC.
+    #[param(value_type = Option<String>, nullable = false)]
+    time_zone: Option<Parsed<Zone>>,
     /// The default is 100.
     #[param(minimum = 1, maximum = 1000, nullable = false)]
     limit: Option<usize>,
@@ -227,7 +236,10 @@ async fn list_withdrawals(
         }
         (Some(_), Some(_)) => return Err(Code::InvalidRequest.because(ONE_ACCOUNT)),
     };
+    let [from, before] = period(filter.from, filter.before, filter.time_zone);
     let wanted = WithdrawalFilter {
+        from,
+        before,
         account,
         state: filter.state,
         only_lost: filter.lost == Some(true),

@@ -53,6 +53,8 @@ pub async fn listing(visit: &Visit, account: Option<AccountId>) -> Outcome<Listi
         state: chosen.flatten(),
         only_lost: matches!(chosen, Some(None)) && !only_owed,
         only_owed,
+        from: None,
+        before: None,
         after: visit.parsed("after")?,
         limit: if account.is_some() { ROWS_OF_ACCOUNT } else { list::PAGE_ROWS },
     };

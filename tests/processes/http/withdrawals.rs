@@ -22,6 +22,13 @@ impl Api {
         self.post(&format!("/v1/withdrawals/{id}/{step}"), "", &json!({}))
     }
 
+    /// The steps of one withdrawal that these events have.
+    fn steps(&self, query: &str, id: &str) -> Vec<String> {
+        let events = self.events(&format!("types=withdrawal.*&limit=2&{query}")).0;
+        let own = events.iter().filter(|it| it["data"]["withdrawal"] == id);
+        own.map(|it| it["type"].as_str().unwrap().replace("withdrawal.", "")).collect()
+    }
+
     /// The amounts of all pages.
     fn withdrawn(&self, query: &str) -> Vec<u64> {
         let (mut next, mut all) = (Some(format!("/v1/withdrawals?limit=2&{query}")), Vec::new());
@@ -73,14 +80,23 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     for _ in 0..5 {
         api.step(&id, "return").has_problem(402, "credit_account_frozen");
     }
+    let owed = json!({"state": "sent", "is_owed": true, "return_refusal": "credit_account_frozen"});
+    api.get(&format!("/v1/withdrawals/{id}")).is(200, &owed);
+    cluster.says("withdrawals list --owed", 0, &["owed 7.00 GBP ann"]);
     cluster.run(&["accounts", "unfreeze", "ann"]);
+    api.step(&id, "sent").has_problem(422, "wrong_state");
     api.ann_has(9_300);
     race(&gateways, 200, |api| api.step(&id, "return"));
+    // As after a crash between the booking and its entry in the database.
+    let returned = api.get(&format!("/v1/withdrawals/{id}")).is(200, &json!({"is_owed": false}));
+    postgres.query("UPDATE withdrawals SET return_payment = NULL, state = 'sent'");
+    bookings_and_events_name_it(api, &returned);
     let later = api.withdraw("2", 30).field("id");
     cluster.run(&["accounts", "freeze", "ann"]);
     api.step(&later, "return").has_problem(402, "credit_account_frozen");
     api.step(&later, "sent").has_problem(422, "wrong_state");
     cluster.run(&["accounts", "unfreeze", "ann"]);
+    assert_eq!(api.withdrawn("state=requested"), [30]);
     api.step(&later, "return?unsent=true").is(200, &json!({"state": "returned"}));
 
     postgres.query("DELETE FROM withdrawals; INSERT INTO withdrawals SELECT * FROM backup");
@@ -106,7 +122,36 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     assert_eq!(api.withdrawn("state=returned"), [5, 30, 700]);
     api.ann_has(10_000);
     an_owner_signs(api);
+    a_refused_cancellation_can_still_be_sent(api);
     a_merchant_reads_only_its_own(&mut gateways[1], &cluster, &id);
+}
+
+fn bookings_and_events_name_it(api: &Api, returned: &Reply) {
+    let id = returned.field("id");
+    for booking in ["return_payment", "payment"].map(|it| returned.field(it)) {
+        api.get(&format!("/v1/payments/{booking}")).is(200, &json!({"withdrawal": id}));
+        let page = api.browser().page(&format!("payments/{booking}"));
+        assert!(page.contains("Returned") && page.contains(&id), "{page}");
+    }
+    for path in ["events", "customers/ann/statement", "customers/ann/statement?format=csv"] {
+        assert_eq!(api.get(&format!("/v1/{path}")).text.matches(&id).count(), 2, "{path}");
+    }
+    assert_eq!(api.steps("customer=ann", &id), ["requested", "sent", "owed", "returned"]);
+    assert!(api.steps("merchant=shop", &id).is_empty());
+    assert!(api.withdrawn("owed=true").is_empty());
+}
+
+/// Bob has withdrawn all that he had.
+fn a_refused_cancellation_can_still_be_sent(api: &Api) {
+    let listed = api.get("/v1/withdrawals?customer=bob").json;
+    let id = listed["data"][0]["id"].as_str().unwrap();
+    api.post("/v1/customers/bob/close", "", &json!({})).is(200, &json!({}));
+    api.step(id, "return?unsent=true").has_problem(402, "credit_account_closed");
+    let before = api.get("/v1/events?types=withdrawal.*&from=now").field("cursor");
+    api.step(id, "sent").is(200, &json!({"is_owed": false, "replayed": false}));
+    api.step(id, "return").has_problem(402, "credit_account_closed");
+    assert_eq!(api.steps(&format!("after={before}"), id), ["sent", "owed"]);
+    assert_eq!(api.withdrawn("owed=true"), [8]);
 }
 
 fn an_owner_signs(api: &Api) {

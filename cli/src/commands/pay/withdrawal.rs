@@ -173,7 +173,7 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
         }
         WithdrawalCommand::Rebook { id, signatures } => {
             let step = all.plan_rebooking(*id).await?;
-            all.carry_out(*id, signed(&client, step, signatures).await?).await?
+            all.carry_out(*id, signed(&client, root, step, signatures).await?).await?
         }
     };
     if one.replayed && matches!(command, WithdrawalCommand::Sent { .. }) {
@@ -232,7 +232,7 @@ async fn create(all: Withdrawals<'_>, root: &Path, new: &NewWithdrawal) -> Resul
         asset: account.asset,
         reference: new.reference.as_deref().map(reference_of).unwrap_or_default(),
     };
-    let step = signed(all.client, all.plan_request(&wanted).await?, &new.signatures).await?;
+    let step = signed(all.client, root, all.plan_request(&wanted).await?, &new.signatures).await?;
     if !all.store_request(&wanted).await? {
         return Ok(all.carry_out(wanted.id, step).await?);
     }
@@ -252,9 +252,14 @@ async fn book(
     Ok(all.confirm(id, done.outcome.receipt.replay).await?)
 }
 
-async fn signed(client: &Client, step: Step, signatures: &SignatureOptions) -> Result<Step> {
+async fn signed(
+    client: &Client,
+    root: &Path,
+    step: Step,
+    signatures: &SignatureOptions,
+) -> Result<Step> {
     let Some(request) = step else { return Ok(None) };
-    signatures.sign_request(client, request).await.map(Some)
+    signatures.sign_payment(client, root, request).await.map(Some)
 }
 
 async fn list(
@@ -267,7 +272,16 @@ async fn list(
     let (mut found, mut after) = (Vec::new(), None);
     loop {
         let page = all
-            .list(WithdrawalFilter { account, state, only_lost, only_owed, after, limit })
+            .list(WithdrawalFilter {
+                account,
+                state,
+                only_lost,
+                only_owed,
+                from: None,
+                before: None,
+                after,
+                limit,
+            })
             .await?;
         found.extend(page.withdrawals);
         after = page.next;

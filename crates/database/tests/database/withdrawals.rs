@@ -2,7 +2,8 @@
 
 use tributary_database::Database;
 use tributary_database::withdrawals::{
-    WithdrawalContent, WithdrawalRow, WithdrawalSelection, WithdrawalState,
+    EventPlace, WithdrawalContent, WithdrawalRow, WithdrawalSelection, WithdrawalState,
+    WithdrawalStep,
 };
 use tributary_types::{
     AccountId, Amount, AssetId, ChainId, InstitutionId, PaymentId, Reference, TimeMs,
@@ -48,5 +49,32 @@ fn a_booked_withdrawal_keeps_its_content_and_is_sent_once() {
             let rows = db.withdrawals(&wanted, 9).await.unwrap();
             assert_eq!(rows.into_iter().map(|it| it.id).collect::<String>(), expected);
         }
+    });
+}
+
+#[test]
+fn each_step_has_one_event_and_a_late_one_comes_after_the_cursor() {
+    use WithdrawalStep::{Requested, Returned, Sent};
+    crate::on_both(async |db: Database| {
+        let mut cursor = EventPlace::before(TIME);
+        let mut new_steps = async || {
+            let publish = || db.publish_withdrawal_events();
+            futures_util::future::try_join(publish(), publish()).await.unwrap();
+            let events = db.withdrawal_events(cursor, 9).await.unwrap();
+            cursor = events.last().map_or(cursor, |it| it.place);
+            Vec::from_iter(events.iter().map(|it| it.step))
+        };
+        let (a, b) = (add(&db, "a", 1).await, add(&db, "b", 1).await);
+        assert_eq!(new_steps().await, []);
+        let id = Some(PaymentId::new(TIME, [1; 10]));
+        let booked = WithdrawalRow { first_payment: id, payment: id, ..a.clone() };
+        db.update_withdrawal(&a, &booked).await.unwrap();
+        db.mark_withdrawal_sent("a", None, TIME.plus_ms(500)).await.unwrap();
+        assert_eq!(new_steps().await, [Requested, Sent]);
+        assert_eq!(db.withdrawals_to_check(TIME, TIME, 9).await.unwrap(), ["b"]);
+        assert!(db.withdrawals_to_check(TIME, TIME, 9).await.unwrap().is_empty());
+        db.update_withdrawal(&b, &WithdrawalRow { return_payment: id, ..booked }).await.unwrap();
+        assert_eq!(new_steps().await, [Requested, Returned]);
+        assert_eq!(new_steps().await, []);
     });
 }

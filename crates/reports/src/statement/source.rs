@@ -8,11 +8,12 @@ use tributary_client::{
     StatementError, TimeMs,
 };
 use tributary_database::Database;
-use tributary_database::texts::Texts;
+use tributary_database::texts::{Subject, Texts};
 
 use super::{Summary, Sums, WriteError};
 use crate::line::read_other_end;
 use crate::times::Zone;
+use crate::withdrawals::Withdrawals;
 use crate::{Labels, Line, texts};
 
 /// The texts and names of so many movements are read together.
@@ -117,15 +118,23 @@ impl Source {
             Some(_) if self.has_failed => {
                 payments.iter().map(|it| Texts::missing(&it.reference)).collect()
             }
-            Some(source) => texts::read(&source.database, &payments).await,
+            Some(TextSource { database, .. }) => {
+                let subjects: Vec<_> = payments.iter().map(Subject::from).collect();
+                let withdrawals = Withdrawals { client: self.labels.client(), database };
+                let are_linked = withdrawals.confirm_bookings(&subjects).await;
+                let mut all = texts::read_within(database, &subjects, texts::READ_TIME_MAX).await;
+                all.iter_mut().for_each(|it| it.is_missing |= !are_linked);
+                all
+            }
         };
         self.has_failed |= all.iter().any(|it| it.is_missing);
         let with_metadata = self.texts.as_ref().is_some_and(|it| it.with_metadata);
         let is_behind = self.texts.as_ref().is_some_and(|it| it.is_behind);
         let mut lines = Vec::with_capacity(page.len());
         for (((movement, balance), texts), other_end) in page.into_iter().zip(all).zip(other_ends) {
-            let is_hash =
-                texts == Texts::default() && movement.entry.payment.reference.0 != [0; 16];
+            let is_hash = texts
+                == Texts { withdrawal: texts.withdrawal.clone(), ..Texts::default() }
+                && movement.entry.payment.reference.0 != [0; 16];
             let mut line = Line::with_other_end(&mut self.labels, movement, other_end).await?;
             line.texts = Texts { metadata: texts.metadata.filter(|_| with_metadata), ..texts };
             line.texts.is_missing |= is_behind && is_hash || self.labels.lacks_names();

@@ -67,6 +67,8 @@ impl Withdrawals<'_> {
         let mut selection = WithdrawalSelection {
             account: filter.account,
             only_owed: filter.only_owed,
+            from: filter.from,
+            before: filter.before,
             ..Default::default()
         };
         if let Some(id) = filter.after {
