@@ -105,7 +105,7 @@ pub struct Place {
 pub struct Following {
     /// Keep running, and add what is new about every second.
     #[arg(long)]
-    follow: bool,
+    pub follow: bool,
     /// Make a checkpoint of each chain after this much time.
     #[arg(long, value_name = "DURATION", default_value = "1d", requires = "follow")]
     #[arg(value_parser = tributary_loadtest::parse_duration)]

@@ -8,6 +8,7 @@ use tributary_client::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, LookupError, StatementError,
 };
 pub use tributary_reports::outcome::OutcomeUnknown;
+use tributary_service::telemetry::log_fatal;
 use tributary_service::with_causes;
 
 use crate::output::StdoutClosed;
@@ -30,6 +31,16 @@ pub fn report(error: &anyhow::Error) -> ExitCode {
     if is_unanswered(error) && !error.is::<ConnectError>() {
         tell("`tributary status` shows which processes are not ready.");
     }
+    code_of(error)
+}
+
+/// As [`report`], for a command that runs as a service, whose stderr is a log.
+pub fn log(service: &str, error: &anyhow::Error) -> ExitCode {
+    log_fatal(&format!("{service}: {}", with_causes(error.as_ref())));
+    code_of(error)
+}
+
+fn code_of(error: &anyhow::Error) -> ExitCode {
     match error {
         _ if error.is::<WrongUsage>() => ExitCode::from(USAGE),
         _ if error.is::<OutcomeUnknown>() => ExitCode::from(UNKNOWN),

@@ -61,7 +61,9 @@ use tracing_subscriber::EnvFilter;
 
 use api::ApiCommand;
 use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
+use backup::BackupCommand;
 use charter::voting::{self, ProposeArguments};
+use cluster::arguments::ClusterCommand;
 use commands::merchants::MerchantsCommand;
 use commands::verify::ProofsCommand;
 use commands::{evidence, merchants, pay, payment, registry, rules, shape, users};
@@ -170,9 +172,19 @@ fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserComma
         .with_target(false)
         .log_internal_errors(false)
         .init();
+    let service = match &command {
+        UserCommand::Backup(BackupCommand::Create { following, .. }) => {
+            following.follow.then_some("backup")
+        }
+        UserCommand::Cluster(ClusterCommand::Supervise { .. }) => Some("supervisor"),
+        _ => None,
+    };
     let runtime = tokio::runtime::Runtime::new().context("cannot start threads");
     let result = runtime.and_then(|runtime| runtime.block_on(execute(cluster, format, command)));
-    result.unwrap_or_else(|error| exit::report(&error))
+    result.unwrap_or_else(|error| match service {
+        Some(service) => exit::log(service, &error),
+        None => exit::report(&error),
+    })
 }
 
 async fn execute(

@@ -16,6 +16,7 @@ use tributary_observer::ObserverConfig;
 use tributary_relay::{LoadedConfig, RelayConfig};
 use tributary_reports::status::findings::Level;
 use tributary_router::RouterSettings;
+use tributary_service::args::fatal_error_in;
 use tributary_service::settings::{Settings, load_from};
 use tributary_service::status::{ProcessStatus, SignerStatus};
 use tributary_service::topology::NodeRole;
@@ -182,7 +183,7 @@ fn check_as_at_start(holder: Holder, config: &Path) -> Result<()> {
         command.args(["run", holder.stem(), "--check", "--config"]).arg(config).output()?;
     let said = String::from_utf8_lossy(&output.stderr);
     let last = said.lines().last().unwrap_or("its check has failed");
-    let sentence = last.strip_prefix(&format!("{}: ", holder.stem())).unwrap_or(last);
+    let sentence = fatal_error_in(last, holder.stem()).unwrap_or(last);
     ensure!(output.status.success(), "{sentence}");
     Ok(())
 }

@@ -4,9 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use tracing::Level;
-
-use crate::telemetry::logs_are_json;
+use crate::telemetry::log_fatal;
 
 /// Exit status after an error.
 pub const EXIT_FAILED: u8 = 1;
@@ -25,20 +23,22 @@ pub struct ServiceArgs {
     pub check: bool,
 }
 
-/// The exit status of a service. An error is printed on standard error as one sentence.
+/// The exit status of a service. An error is logged as one sentence.
 pub fn exit<E: fmt::Display>(service: &str, result: Result<(), E>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            match logs_are_json() {
-                Ok(true) if tracing::enabled!(Level::ERROR) => {
-                    tracing::error!("{service}: {error}")
-                }
-                _ => eprintln!("{service}: {error}"),
-            }
+            log_fatal(&format!("{service}: {error}"));
             ExitCode::from(EXIT_FAILED)
         }
     }
+}
+
+/// The error in a line of text that [`exit`] has logged. Release 0.3 wrote it without time and level.
+#[must_use]
+pub fn fatal_error_in<'a>(line: &'a str, service: &str) -> Option<&'a str> {
+    let message = line.split_once("Z ERROR ").map_or(line, |(_, message)| message);
+    message.strip_prefix(service)?.strip_prefix(": ")
 }
 
 #[cfg(test)]

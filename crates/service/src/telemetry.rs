@@ -77,10 +77,30 @@ pub fn install_logs() -> Result<(), TelemetryError> {
         true => logger.json().flatten_event(true).try_init(),
         false => logger.with_target(false).try_init(),
     };
-    installed.map_err(|error| TelemetryError::Installed(error.to_string()))
+    installed.map_err(|error| TelemetryError::Installed(error.to_string()))?;
+    let print_backtrace = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        print_backtrace(panic);
+        log_fatal(&panic.to_string());
+    }));
+    Ok(())
 }
 
-pub(crate) fn logs_are_json() -> Result<bool, TelemetryError> {
+/// Logs why the process ends, as one line of the level `ERROR`.
+///
+/// It has a logger of its own, because the reason may be that none could be installed, and because
+/// `RUST_LOG` must not hide it.
+pub fn log_fatal(reason: &str) {
+    let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(false);
+    let logger = logger.log_internal_errors(false);
+    let logger: tracing::Dispatch = match logs_are_json() {
+        Ok(true) => logger.json().flatten_event(true).into(),
+        Ok(false) | Err(_) => logger.with_target(false).into(),
+    };
+    tracing::dispatcher::with_default(&logger, || tracing::error!("{}", reason.replace('\n', " ")));
+}
+
+fn logs_are_json() -> Result<bool, TelemetryError> {
     match std::env::var_os(LOG_FORMAT_VARIABLE).unwrap_or_default().to_string_lossy().as_ref() {
         "" | "text" => Ok(false),
         "json" => Ok(true),

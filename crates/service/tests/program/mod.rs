@@ -22,9 +22,9 @@ impl Program {
         std::fs::write(dir.path().join("config.toml"), config).unwrap();
         let (code, text) = self.run(dir.path(), flags);
         assert_eq!(code, Some(1), "{text}");
-        let prefix = format!("{}: ", self.name);
-        assert!(text.starts_with(&prefix) && !text.contains('\n'), "{text}");
-        assert!(text.contains(expected), "{text}");
+        assert!(text.contains(" ERROR ") && !text.contains('\n'), "{text}");
+        let error = tributary_service::args::fatal_error_in(&text, self.name);
+        assert!(error.is_some_and(|it| it.contains(expected)), "{text}");
         assert!(!dir.path().join("data").exists());
     }
 
@@ -55,6 +55,8 @@ impl Program {
     /// Exit status and standard error.
     fn run(&self, dir: &Path, flags: &[&str]) -> (Option<i32>, String) {
         let mut command = Command::new(self.path);
+        // No filter may hide why a process ends.
+        command.env("RUST_LOG", "off");
         let output =
             command.arg("--config").arg(dir.join("config.toml")).args(flags).output().unwrap();
         assert!(output.stdout.is_empty());
