@@ -4,6 +4,7 @@
 //! are looked up together: only those of one chain, so that a chain that stands holds up no other.
 
 mod cache;
+mod merchants;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,6 +14,7 @@ use tokio::sync::{Semaphore, oneshot};
 use tributary_client::{AccountClass, AccountId, AccountName, AskError, ChainId, Client};
 
 use self::cache::NameCache;
+use self::merchants::MerchantNames;
 use crate::limits::{NAME_JOIN_TIME, NAMES_MAX};
 
 /// Openings that write their name into the database at once. Further ones leave it in a file.
@@ -20,6 +22,7 @@ const DIRECT_WRITES_MAX: usize = 2;
 
 pub struct Names {
     pub known: NameCache,
+    pub merchants: MerchantNames,
     pub direct_writes: Semaphore,
     lookups: Mutex<Lookups>,
 }
@@ -39,6 +42,7 @@ impl Default for Names {
     fn default() -> Self {
         Self {
             known: NameCache::new(NAMES_MAX),
+            merchants: MerchantNames::default(),
             direct_writes: Semaphore::new(DIRECT_WRITES_MAX),
             lookups: Mutex::default(),
         }

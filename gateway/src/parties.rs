@@ -116,6 +116,17 @@ impl Side {
         }
     }
 
+    pub const fn ambiguity_warning(self) -> &'static str {
+        match self {
+            Self::Payer => {
+                "`payer` names a customer and a merchant, and was taken for the customer: send `payer_type` to choose"
+            }
+            Self::Payee => {
+                "`payee` names a customer and a merchant, and was taken for the customer: send `payee_type` to choose"
+            }
+        }
+    }
+
     pub const fn type_field(self) -> &'static str {
         match self {
             Self::Payer => "payer_type",
@@ -135,6 +146,14 @@ impl Party {
     pub fn customer_name(self, kind: Kind) -> Option<AccountName> {
         let Some(Account::Name(name)) = self.account else { return None };
         matches!(self.wanted_type(kind), Ok(None | Some(AccountType::Customer))).then_some(name)
+    }
+
+    /// Its name, if that stands for a customer only because the request gives no type.
+    pub const fn untyped_name(self, kind: Kind) -> Option<AccountName> {
+        match (kind.type_of(self.side), self.sent_type, self.account) {
+            (None, None, Some(Account::Name(name))) => Some(name),
+            _ => None,
+        }
     }
 
     /// `None` stands for the issuer.

@@ -14,7 +14,7 @@ use crate::catalogue::{Code, ProblemType};
 use crate::exchange::Exchange;
 use crate::payees::ShownPayeeCheck;
 use crate::payment::OtherLeg;
-use crate::policies::Rule;
+use crate::policies::{Fee, Rule};
 use crate::restore::Restore;
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
@@ -71,6 +71,12 @@ pub struct Document {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub rule: Option<Rule>,
+    /// For a transfer or an exchange that the payee's chain has refused: the fees that stay paid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fees: Option<Vec<Fee>>,
+    /// `true` if it may have such fees, which could not be read. Read the payment `id`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fees_missing: Option<bool>,
     /// For a policy's text that is wrong: its first 32 mistakes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mistakes: Option<Vec<Mistake>>,
@@ -111,6 +117,8 @@ impl Problem {
             restore,
             resume,
             rule: None,
+            fees: None,
+            fees_missing: None,
             mistakes: None,
             payee_check: None,
         }))

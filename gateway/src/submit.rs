@@ -20,6 +20,7 @@ use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::Text;
 use crate::limits::{FLOAT_PAUSE, FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::parties::Side;
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::routes::signers::PaymentSignatures;
@@ -36,6 +37,8 @@ pub struct Submission {
     identity: Identity,
     /// `None` if the block has all that the caller has sent.
     texts: Option<Box<SentTexts>>,
+    /// The side whose name was taken for a customer's, although a merchant has it too.
+    pub ambiguous_side: Option<Side>,
 }
 
 impl Identity {
@@ -65,7 +68,7 @@ impl Submission {
         if let Some(key) = &identity.key {
             request = request.with_key(key.to_key());
         }
-        Self { request, currency, identity, texts: None }
+        Self { request, currency, identity, texts: None, ambiguous_side: None }
     }
 
     pub fn with_document(self, document: Option<DocumentFingerprint>) -> Self {
@@ -116,6 +119,10 @@ impl Submission {
 
     pub const fn purpose(&self) -> &Purpose {
         &self.request.terms().purpose
+    }
+
+    pub fn warning(&self) -> Option<&'static str> {
+        self.ambiguous_side.map(Side::ambiguity_warning)
     }
 
     pub fn check_rights(&self, caller: &Caller) -> Result<(), Problem> {
@@ -219,7 +226,9 @@ impl Submission {
 
     /// The usual result, which needs no further read or write.
     fn simply_paid<'a>(&self, result: &'a ResultWithCause) -> Option<&'a Outcome> {
-        let is_simple = matches!(self.purpose(), Purpose::Plain) && self.attachment().is_none();
+        let is_simple = matches!(self.purpose(), Purpose::Plain)
+            && self.attachment().is_none()
+            && self.ambiguous_side.is_none();
         paid_now(result).filter(|_| is_simple)
     }
 }

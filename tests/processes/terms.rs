@@ -78,7 +78,8 @@ fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
         (cluster.id_of(again), |line: &str| cluster.fields_of(line, &["is_open", "remaining"]));
     cluster.says("pay ann shop 30.00", 1, &["has 20.00 GBP and needs 30.00 GBP"]);
     cluster.says(&format!("refund {hold}"), 1, &["was not paid (held)"]);
-    cluster.says(&format!("capture {hold} 25.00"), 0, &["committed 25.00 GBP ann shop"]);
+    cluster.says(&format!("capture {hold} 25.00 --key part"), 0, &["committed 25.00 GBP ann shop"]);
+    cluster.says(&format!("capture {hold} --key part"), 1, &["key_reused"]);
     cluster.says(&format!("capture {hold} 55.01"), 1, &["55.00 GBP is left"]);
     cluster.says(
         "account ann",
@@ -99,7 +100,7 @@ fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
     for line in [&void, &format!("payment {}", cluster.id_of(&void))] {
         assert_eq!(cluster.fields_of(line, &["void_of", "released"]), json!([hold, "5500"]));
     }
-    cluster.says(&format!("void {hold}"), 1, &["Not voided", "hold_not_open"]);
+    cluster.says(&format!("void {hold}"), 1, &["Not voided: the hold was voided", "hold_not_open"]);
     cluster.says(again, 0, &["it has ended"]);
     assert_eq!(
         [again, &format!("payment {hold}")].map(state),

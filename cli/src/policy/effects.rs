@@ -67,7 +67,9 @@ async fn fees(
     // A transfer or an exchange that comes back has paid its fees, and the payee's chain can have its receipt.
     let (code, is_transfer) = (receipt.code, payment.kind == PaymentKind::Transfer);
     let is_accepted = code.is_committed() || code.is_pending() || code.is_hold_or_void();
-    let has_come_back = is_transfer && code.is_refused() || is_returned_leg(payment, receipt);
+    // The receipt of a retry does not tell whether it has come back.
+    let has_come_back =
+        (is_transfer || receipt.replay) && code.is_refused() || is_returned_leg(payment, receipt);
     if !payment.debit.is_user() || !(is_accepted || has_come_back) {
         return Ok(Vec::new());
     }

@@ -137,9 +137,9 @@ outcome_codes! {
     /// The debit account is frozen.
     DebitAccountFrozen = 22, "debit_account_frozen", Refused, rules 1,
         "the payer's account is frozen";
-    /// The credit account is frozen.
+    /// The credit account is frozen or blocked, or a policy such as a balance limit forbids it to receive the payment.
     CreditAccountFrozen = 23, "credit_account_frozen", Refused, rules 1,
-        "the payee's account is frozen";
+        "a policy forbids the payee to receive it, or the payee's account is frozen";
     /// The debit account is closed.
     DebitAccountClosed = 24, "debit_account_closed", Refused, rules 1,
         "the payer's account is closed";
@@ -211,7 +211,7 @@ outcome_codes! {
         "the rest of the hold is released";
     /// There is no such hold between these accounts, or it has ended.
     HoldNotOpen = 102, "hold_not_open", Refused, rules 6,
-        "the hold is captured, voided or expired, or never existed";
+        "the hold is not open";
     /// The capture is above the rest of the hold, which is the detail.
     CaptureExceedsHold = 103, "capture_exceeds_hold", Refused, rules 6,
         "the amount is above the rest of the hold";

@@ -75,6 +75,9 @@ pub struct DryRun {
     /// That of the request's `approval`, or else almost a day from now.
     #[serde(skip_serializing_if = "Option::is_none")]
     approval_expires_ms: Option<u64>,
+    /// For people: a name without a type is both a customer's and a merchant's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<&'static str>,
 }
 
 /// Check a payment without making it
@@ -92,6 +95,9 @@ pub async fn dry_run(
 ) -> Result<Json<DryRun>, Problem> {
     let mut request = body.object::<NewPayment>()?.with_key(key)?;
     request.id.get_or_insert_with(new_payment_id);
+    if request.has_untyped_name() {
+        caller.api.names.merchants.refresh(&caller.api.client).await;
+    }
     let submission = match request.to {
         Some(_) => Box::pin(super::payees::prepare(request, &caller)).await?.0,
         None => request.prepare(&caller).await?,
@@ -202,6 +208,7 @@ pub(super) async fn check(
         approvals: prediction.approvals(caller).await?,
         approval_hash,
         approval_expires_ms,
+        warning: submission.warning(),
     }))
 }
 

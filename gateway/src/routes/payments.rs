@@ -129,6 +129,9 @@ pub async fn create_payment(
     }
     let payment = body.object::<NewPayment>()?.with_key(key)?;
     drop(body);
+    if payment.has_untyped_name() {
+        caller.api.names.merchants.refresh(&caller.api.client).await;
+    }
     let submission = match payment.to {
         Some(_) => Box::pin(payees::prepare_approved(payment, &caller)).await?,
         None => payment.prepare(&caller).await?,
@@ -188,6 +191,11 @@ impl NewPayment {
             reference: reference(self.reference.as_ref()),
         });
         let mut submission = Submission::new(draft, self.currency, identity);
+        if self.kind != Kind::Payment {
+            let shared =
+                self.untyped_names().find(|(_, name)| caller.api.names.merchants.has(name));
+            submission.ambiguous_side = shared.map(|(side, _)| side);
+        }
         if self.reference.is_some() || self.description.is_some() || self.metadata.is_some() {
             let (description, metadata) = (self.description.as_ref(), self.metadata.as_ref());
             submission = submission.with_texts(self.reference.as_ref(), description, metadata);
@@ -214,6 +222,16 @@ impl NewPayment {
         let is_allowed = caller.require(scope(self.kind, payer)).is_ok();
         let names = [payer, payee].map(|it| it.customer_name(self.kind).filter(|_| is_allowed));
         names.into_iter().flatten()
+    }
+
+    /// Whether [`Self::prepare`] needs the merchants' names, to warn of an ambiguous one.
+    pub fn has_untyped_name(&self) -> bool {
+        self.kind != Kind::Payment && self.untyped_names().next().is_some()
+    }
+
+    fn untyped_names(&self) -> impl Iterator<Item = (Side, AccountName)> {
+        let parties = <[Party; 2]>::from(self.parties()).into_iter();
+        parties.filter_map(|it| Some((it.side, it.untyped_name(self.kind)?)))
     }
 
     fn parties(&self) -> (Party, Party) {

@@ -13,8 +13,8 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use tokio::time::Instant;
 use tributary_client::{
-    Client, Done, ItemError, LookupError, MovementKind, Outcome, OutcomeCode, PayError, PaymentId,
-    Purpose, Reference, ResultWithCause,
+    Amount, Client, Done, ItemError, LookupError, MovementKind, Outcome, OutcomeCode, PayError,
+    PaymentId, PaymentKind, Purpose, Reference, ResultWithCause,
 };
 use tributary_database::texts::{Execution, inline_text};
 use tributary_reports::movement_word;
@@ -169,6 +169,43 @@ impl Submission {
                 receipt.code.reason().clone_into(&mut problem.0.detail);
             }
         }
+        if let Some(hold) = self.purpose().named_hold()
+            && problem.is(OutcomeCode::HoldNotOpen)
+            && let Some(why) = caller.api.index().why_hold_ended(hold, self.payment()).await
+        {
+            problem.0.detail = why;
+        }
+        if let Some(warning) = self.warning() {
+            problem = problem.and(warning);
+        }
+        match decided {
+            Some((id, outcome)) => self.with_kept_fees(caller, problem, id, &outcome).await,
+            None => problem,
+        }
+    }
+
+    /// A transfer or an exchange pays its fees when it leaves, so before the payee's chain can refuse it.
+    async fn with_kept_fees(
+        &self,
+        caller: &Caller,
+        mut problem: Problem,
+        id: PaymentId,
+        outcome: &Outcome,
+    ) -> Problem {
+        let (payment, code) =
+            (tributary_client::Payment { id, ..*self.payment() }, outcome.receipt.code);
+        let can_cross =
+            payment.kind == PaymentKind::Transfer || self.purpose().exchange().is_some();
+        if !can_cross || !code.is_refused() || code == OutcomeCode::InsufficientFunds {
+            return problem;
+        }
+        let PaidFees { fees, is_missing } = caller.fees_of(&payment, Some(outcome.chain)).await;
+        if let Some(fees) = &fees {
+            let sum = Amount::new(fees.iter().map(|it| it.amount.get()).sum());
+            let sum = caller.api.client.money(sum, payment.asset);
+            problem = problem.and(format!("the amount came back, but its fee of {sum} stays paid"));
+        }
+        (problem.0.fees, problem.0.fees_missing) = (fees, is_missing);
         problem
     }
 
@@ -239,6 +276,7 @@ impl Submission {
         let payment = tributary_client::Payment { id, ..*self.payment() };
         let mut shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
         shown.replayed = Some(outcome.receipt.replay);
+        shown.warning = self.warning();
         if let Some(texts) = &self.texts {
             shown.reference_text = texts.reference.clone().or(shown.reference_text);
             (shown.description, shown.metadata) =
@@ -286,7 +324,7 @@ impl Payment {
 #[cfg(test)]
 mod tests {
     use tributary_client::{
-        AccountClass, AccountId, Amount, AssetId, InstitutionId, PaymentDraft, Slot, reference_of,
+        AccountClass, AccountId, AssetId, InstitutionId, PaymentDraft, Slot, reference_of,
     };
 
     use super::*;

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use tributary_client::{
-    AccountId, BlockHeight, ChainId, ExchangeStep, OutcomeCode, Payment, PaymentFound, TimeMs,
-    is_remembered,
+    AccountId, BlockHeight, ChainId, ExchangeStep, OutcomeCode, Payment, PaymentFound, Receipt,
+    TimeMs, is_remembered,
 };
 
 use super::settlement::{self, Credited};
@@ -39,7 +39,7 @@ pub async fn of(
     silent: &[ChainId],
 ) -> Story {
     let (chain, decisive) = &found[0];
-    let (tone, word, why) = verdict(visit, payment, (*chain, decisive.receipt.code), silent);
+    let (tone, word, why) = verdict(visit, payment, (*chain, &decisive.receipt), silent);
     let mut story = Story { tone, word, why, stages: Vec::new(), lacks_credit: false };
     story.add(
         Some(payment.id.time()),
@@ -74,10 +74,10 @@ pub async fn of(
 fn verdict(
     visit: &Visit,
     payment: &Payment,
-    (chain, code): (ChainId, OutcomeCode),
+    (chain, receipt): (ChainId, &Receipt),
     silent: &[ChainId],
 ) -> (Tone, &'static str, String) {
-    let client = &visit.client;
+    let (client, code) = (&visit.client, receipt.code);
     let both_ways = |other| {
         obstacle(visit, chain, other)
             .or_else(|| obstacle(visit, other, chain))
@@ -113,6 +113,10 @@ fn verdict(
         (OutcomeCode::Voided, _) => (Tone::Quiet, "Voided", sentence(code.reason())),
         (_, [other, ..]) if !is_remembered(code) || silent.contains(&client.chain_for(payment)) => {
             (Tone::Waiting, "Unknown", silence(*other))
+        }
+        _ if code.is_refused() && !receipt.previous_debit.is_none() => {
+            let why = sentence(code.reason());
+            (Tone::Bad, "Refused", format!("{why} The amount came back. Any fee stays paid."))
         }
         _ if is_remembered(code) => {
             (Tone::Bad, "Refused", format!("{} No money moved.", sentence(code.reason())))

@@ -175,7 +175,8 @@ fn fees_show_once(api: &Api) -> String {
     }
     let csv = api.get("/v1/payments?customer=ann&format=csv").text;
     assert!(
-        csv.contains(",fee_of,seized_by,exchange_of\n") && csv.contains(&format!(",{paid},,\n")),
+        csv.contains(",fee_of,seized_by,exchange_of,withdrawal\n")
+            && csv.contains(&format!(",{paid},,,\n")),
         "{csv}"
     );
     paid
@@ -207,6 +208,24 @@ fn both_sides_of_a_transfer_are_traced(api: &Api, applied: &Value) {
         assert_eq!(api.get(&path).json["fees"][0]["amount"], "10");
         api.get(&format!("{path}/policies")).is(200, &json!({"payer": applied, "payee": applied}));
     }
+    a_refusal_names_its_fee(api);
+}
+
+fn a_refusal_names_its_fee(api: &Api) {
+    let balance = || api.get("/v1/customers/ann").field("balance").parse::<u64>().unwrap();
+    let costs = ["t1", "t2"].map(|name| {
+        api.post(&format!("/v1/customers/{name}/freeze"), "", &json!({})).is(200, &json!({}));
+        let (key, before) = (format!("frozen {name}"), balance());
+        let transfer = json!({"kind": "transfer", "payee": name, "idempotency_key": key});
+        let transfer = with(payment(1), &transfer);
+        let first = api.pay("", &transfer).has_problem(402, "credit_account_frozen").json;
+        let cost = before - balance();
+        assert_eq!(first["fees"][0]["amount"].as_str().unwrap_or("0"), cost.to_string());
+        let retry = api.pay("", &json!([transfer])).json;
+        assert_eq!(retry["results"][0]["problem"]["fees"], first["fees"]);
+        cost
+    });
+    assert!(costs.contains(&10), "{costs:?}");
 }
 
 fn the_pages_show_it(api: &Api, refused: &str, charged: &str) {

@@ -46,6 +46,7 @@ fn a_void_names_its_hold_and_what_it_released(api: &Api, cluster: &Cluster) {
     let void_id = void("v", "application/json").is(201, &voided).field("id");
     void("v", "text/plain").is(201, &voided).is(201, &json!({"id": void_id, "replayed": true}));
     let late = void("late", "application/json").has_problem(402, "hold_not_open").field("id");
+    void("late", "application/json").is(402, &json!({"detail": "the hold was voided"}));
     api.post("/v1/holds", "h", &request).is(201, &state(false, "0"));
     api.get(&format!("/v1/payments/{id}")).is(200, &state(false, "0"));
     api.get(&hold).is(200, &json!({"is_open": false, "payer_type": "customer"}));
@@ -112,6 +113,12 @@ fn a_transfer_between_chains_is_listed_once_with_its_end(api: &Api, cluster: &Cl
     assert_eq!(statuses(""), ["refused", "committed"]);
     assert_eq!(statuses("&status=committed"), ["committed"]);
     assert!(statuses("&status=pending").is_empty());
+    let list = api.get("/v1/payments?customer=ann&reference=far").json;
+    for listed in list["data"].as_array().unwrap() {
+        let id = listed["id"].as_str().unwrap();
+        api.get(&format!("/v1/payments/{id}")).is(200, &json!({"time": listed["time"]}));
+        assert_eq!(cluster.json(&["payment", id])["time_iso"], listed["time"]);
+    }
 }
 
 #[test]
@@ -159,9 +166,16 @@ fn a_shared_name_is_a_customers_unless_a_type_is_sent(api: &Api) {
         let request = pence(amount, &json!({"kind": kind, side: "twin"}));
         let told = json!({side: customer, format!("{side}_type"): "customer"});
         api.post("/v1/dry-runs", kind, &request).is(200, &told);
-        api.pay(kind, &request).is(201, &told);
+        wait_until("the gateway knows the new merchant", WAIT, || {
+            api.post("/v1/dry-runs", kind, &request).json["warning"].is_string()
+        });
+        let batch = api.pay("", &json!([with(request.clone(), &json!({"idempotency_key": kind}))]));
+        let warning = api.pay(kind, &request).is(201, &told).field("warning");
+        assert!(warning.contains(&format!("send `{side}_type`")), "{warning}");
+        assert_eq!(batch.json["results"][0]["payment"]["warning"], warning);
         let request = with(request, &as_merchant(side));
-        api.pay(kind, &request).is(201, &with(json!({side: merchant}), &as_merchant(side)));
+        api.pay(kind, &request)
+            .is(201, &with(json!({side: merchant, "warning": null}), &as_merchant(side)));
     }
     let transfer = pence(5, &json!({"kind": "transfer", "payer": "twin", "payee": "platform"}));
     api.pay("t", &transfer).blames("payee", "send `payee_type` as `merchant`");

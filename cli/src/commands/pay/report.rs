@@ -9,6 +9,7 @@ use tributary_client::{
     Client, Detail, Done, LookupError, Money, Outcome, OutcomeCode, PayError, Payment, PaymentId,
     Purpose, Status,
 };
+use tributary_reports::index::Index;
 use tributary_reports::party_word;
 use tributary_service::with_causes;
 
@@ -139,10 +140,18 @@ impl Report {
         Self { payer, payee, ..self }
     }
 
-    /// Adds what a hold has left or a void has released. Only a repetition has to ask the chain.
-    pub async fn read_hold(&mut self, client: &Client, prepared: &Prepared) {
+    /// Adds what a hold has left or a void has released, or how a hold that is not open has ended.
+    pub async fn read_hold(&mut self, client: &Client, root: &Path, prepared: &Prepared) {
         let Some((id, outcome)) = self.id.zip(self.outcome) else { return };
         let payment = Payment { id, ..*prepared.request.payment() };
+        let named = prepared.request.terms().purpose.named_hold();
+        let warn = |error: &anyhow::Error| tell(&format!("warning: {error:#}"));
+        if let Some(hold) = named.filter(|_| outcome.receipt.code == OutcomeCode::HoldNotOpen)
+            && let Ok(database) = crate::database::open(root).inspect_err(warn)
+            && let Some(why) = Index::new(client, &database).why_hold_ended(hold, &payment).await
+        {
+            self.reason = why;
+        }
         if let Err(error) = self.try_read_hold(client, &payment, &outcome).await {
             tell(&format!("warning: the hold cannot be read just now: {}", with_causes(&error)));
         }

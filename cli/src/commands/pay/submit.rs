@@ -71,7 +71,7 @@ impl Submission<'_> {
                 };
                 let mut report = Report::of(&client, &prepared, result.clone());
                 let rest = async {
-                    report.read_hold(&client, &prepared).await;
+                    report.read_hold(&client, self.root, &prepared).await;
                     texts::finish(self.root, &sent, &prepared.request, &result).await;
                     Box::pin(report.read_effects(&client, self.root, &prepared)).await;
                 };
@@ -108,8 +108,8 @@ impl Submission<'_> {
             request = request.with_fee_max(most);
         }
         // Both files are written before either is found incomplete, so their signers need not take turns.
-        let approval = self.options.approvals.collect(client, &request).await;
-        let request = self.options.signatures.sign_request(client, request).await?;
+        let approval = self.options.approvals.approve_payment(client, self.root, &request).await;
+        let request = self.options.signatures.sign_payment(client, self.root, request).await?;
         Ok(match approval? {
             Some(approval) => request.with_approval(approval),
             None => request,

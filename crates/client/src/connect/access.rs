@@ -89,8 +89,7 @@ impl Client {
     pub async fn merchant_profiles(&self) -> Result<Vec<MerchantProfile>, AskError> {
         let mut all = Vec::new();
         for from in (0..u32::MAX).step_by(PAGE_ENTRIES_MAX as usize) {
-            let query = Query::MerchantProfiles { from };
-            let page = match self.profiles(self.genesis().hf_chain(), query).await {
+            let page = match self.merchant_profiles_from(from).await {
                 Err(AskError::Refused(_)) => {
                     let merchants = self.merchants().collect().await?;
                     return Ok(merchants.iter().map(MerchantProfile::of).collect());
@@ -103,6 +102,18 @@ impl Client {
             }
         }
         Ok(all)
+    }
+
+    /// One page of [`Client::merchant_profiles`], after the first `from` merchants.
+    ///
+    /// # Errors
+    /// [`AskError`] if the HF chain does not answer. Programs of release 0.1 refuse the request.
+    #[doc(hidden)]
+    pub async fn merchant_profiles_from(
+        &self,
+        from: u32,
+    ) -> Result<Vec<MerchantProfile>, AskError> {
+        self.profiles(self.genesis().hf_chain(), Query::MerchantProfiles { from }).await
     }
 
     async fn profiles(

@@ -38,6 +38,13 @@ impl Client {
                 let (available, needed) = (money(available), money(payment.amount));
                 format!("the merchant has {available} available and needs {needed}")
             }
+            // Only fees can make a customer need more than the amount.
+            Detail::Available(available) if available >= payment.amount => {
+                let (available, amount) = (money(available), money(payment.amount));
+                format!(
+                    "the payer has {available}, which covers {amount} but not the fee on top of it"
+                )
+            }
             Detail::Available(available) => {
                 format!("the payer has {} and needs {}", money(available), money(payment.amount))
             }

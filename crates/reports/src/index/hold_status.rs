@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use tributary_client::{AskError, EventCursor, EventFilter, HoldReport, Link, Payment, PaymentId};
-use tributary_database::index::{Entry, ExpiryPlace, HoldStatus};
+use tributary_database::index::{Entry, ExpiryPlace, HoldState, HoldStatus};
 
 use super::reader::PAGE_EVENTS;
 use super::{INDEX_WAIT_MAX, Index, IndexError, complete_entries_of, cursor_of, if_in_time};
@@ -34,6 +34,21 @@ impl Index {
             Some(known) if !known.hold.is_open_hold() => known.hold.hold_status(),
             known => if_in_time(what, EVENTS_WAIT_MAX, self.read_to_end(report, known)).await,
         }
+    }
+
+    /// Why a capture or void of this hold has got `hold_not_open`, for people. The refusal stands without
+    /// it, so this is `None` if the end cannot be read soon.
+    pub async fn why_hold_ended(&self, id: PaymentId, refused: &Payment) -> Option<String> {
+        let client = self.client.with_deadline(EVENTS_WAIT_MAX);
+        let found = Box::pin(client.find_hold(id, Some(refused.debit))).await;
+        let hold =
+            found.inspect_err(|error| tracing::debug!(%error, "a hold was not read")).ok()?;
+        Some(match Box::pin(self.hold_status(&hold)).await?.state {
+            HoldState::Open => return None,
+            HoldState::Captured => "the hold was captured in full".to_owned(),
+            HoldState::Voided => "the hold was voided".to_owned(),
+            HoldState::Expired => format!("the hold expired at {}", crate::times::iso(hold.until)),
+        })
     }
 
     async fn known_to_index(&self, payment: &Payment) -> Result<Option<Known>, IndexError> {
