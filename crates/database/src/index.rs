@@ -19,6 +19,7 @@ mod remove;
 mod candidates;
 mod list;
 mod lookup;
+mod waits;
 
 pub use append::{APPEND_EVENTS_MAX, Batch};
 pub use entry::{Entry, ExpiryPlace, HoldState, HoldStatus};

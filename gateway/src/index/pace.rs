@@ -35,9 +35,12 @@ pub async fn pause_after(
     Ok(if step.is_current { STEP_INTERVAL.saturating_sub(took) } else { Duration::ZERO })
 }
 
+/// It leaves out the HF chain, because the index goes on while that is down.
 async fn present_rate(client: &Client) -> Result<u64, AskError> {
     let mut sum = 0;
-    for chain in client.chain_ids() {
+    let mut chains = client.chain_ids();
+    chains.retain(|it| *it != client.genesis().hf_chain());
+    for chain in chains {
         let read = client.admin().blocks(chain, BlocksFrom::Newest, WantedRows::None, RATE_BLOCKS);
         let blocks = Box::pin(read).await?;
         if let Some((oldest, later)) = blocks.value.split_last() {

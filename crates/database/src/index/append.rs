@@ -6,6 +6,8 @@ use tributary_types::{ExchangeStep, OutcomeCode, PaymentKind, TimeMs};
 
 use super::changes::Changes;
 use super::entry::Identity;
+use super::lookup::without_numbers;
+use super::waits::{Wait, extend_spans};
 use super::{Entry, Progress, SPAN_BITS, WriteError};
 use crate::sql::{Sql, sql};
 use crate::{Database, Result};
@@ -36,14 +38,18 @@ impl Database {
         new.coverage.until = new.coverage.since.max(batch.until);
         let mut of_holds = self.events_before_their_holds(&batch.events).await?;
         let mut statements = spans(&mut new, &batch.events);
+        let mut waits = Vec::new();
         for mut event in batch.events {
             if let Some((_, hold)) = event.first_leg().and_then(|it| changes.hold_of(it)) {
                 event.hold = Some(hold);
             }
             if may_decide(&event)
-                && let Some(pending) = changes.pending(&event)
+                && let Some((first, pending)) = changes.pending(&event)
             {
                 (pending.outcome, event.is_decision) = (event.outcome, true);
+                if pending.receipt.code == OutcomeCode::AwaitingFunds {
+                    waits.push(Wait { numbers: first..new.next, decided: event.time });
+                }
             }
             of_holds.extend(event.hold.map(|_| event));
             changes.add(new.next, event);
@@ -59,6 +65,7 @@ impl Database {
                 new.last_expiry = hold.expire(new.last_expiry);
             }
         }
+        statements.extend(extend_spans(&waits));
         statements.extend(changes.statements());
         self.change_index(progress, new, statements).await
     }
@@ -80,9 +87,9 @@ impl Database {
     /// After a move, the events of a payer's new chain can come before those of its old one.
     async fn events_before_their_holds(&self, events: &[Entry]) -> Result<Vec<Entry>> {
         let holds = identities(events, |it| it.outcome == OutcomeCode::Held);
-        let (mut found, _) = self.entries_by_parent(&holds, u32::MAX).await?;
+        let mut found = without_numbers(self.entries_by_parent(&holds, u32::MAX).await?.0);
         let captures = identities(&found, |it| it.outcome.is_committed());
-        found.extend(self.entries_by_parent(&captures, u32::MAX).await?.0);
+        found.extend(without_numbers(self.entries_by_parent(&captures, u32::MAX).await?.0));
         Ok(found)
     }
 }

@@ -39,7 +39,7 @@ impl Database {
         Ok(found)
     }
 
-    async fn with_any_of(
+    pub(super) async fn with_any_of(
         &self,
         hashes: &[Option<i64>],
         range: &Range<i64>,

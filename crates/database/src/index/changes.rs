@@ -44,25 +44,29 @@ impl Changes {
     }
 
     pub(super) fn hold(&mut self, identity: Identity) -> Option<&mut Entry> {
-        self.find(identity, |it| it.outcome == OutcomeCode::Held)
+        self.find(identity, |it| it.outcome == OutcomeCode::Held).map(|it| it.1)
     }
 
     /// The hold of a capture.
     pub(super) fn hold_of(&mut self, capture: Identity) -> Option<Identity> {
-        self.find(capture, |it| it.outcome.is_committed())?.changed_hold()
+        self.find(capture, |it| it.outcome.is_committed())?.1.changed_hold()
     }
 
-    /// The entry that an event decides.
-    pub(super) fn pending(&mut self, event: &Entry) -> Option<&mut Entry> {
+    /// The entry that an event decides, with its number.
+    pub(super) fn pending(&mut self, event: &Entry) -> Option<(i64, &mut Entry)> {
         self.find(event.identity(), |it| {
             it.receipt.code.is_pending() && it.payment == event.payment
         })
     }
 
-    fn find(&mut self, identity: Identity, fits: impl Fn(&Entry) -> bool) -> Option<&mut Entry> {
+    fn find(
+        &mut self,
+        identity: Identity,
+        fits: impl Fn(&Entry) -> bool,
+    ) -> Option<(i64, &mut Entry)> {
         let mut numbers = self.numbers.get(&identity)?.iter();
         let number = numbers.find(|number| self.entries.get(*number).is_some_and(&fits))?;
-        self.entries.get_mut(number)
+        Some((*number, self.entries.get_mut(number)?))
     }
 
     /// A changed entry is deleted, and inserted again.

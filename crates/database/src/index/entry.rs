@@ -25,6 +25,7 @@ const TIME_MS_MAX: u64 = (1 << 43) - 2;
 pub struct Entry {
     pub chain: ChainId,
     pub position: Position,
+    /// In lists, a refund or payout that has waited for funds has the time of its decision.
     pub time: TimeMs,
     pub payment: Payment,
     /// That of its first event, without the positions of earlier entries.

@@ -89,6 +89,13 @@ impl Filter {
             && self.before.is_none_or(|before| entry.time < before)
     }
 
+    /// Whether a refund or payout that was decided after a wait can match.
+    pub(super) const fn may_match_after_wait(&self) -> bool {
+        matches!(self.kind, None | Some(PaymentKind::Refund | PaymentKind::Payout))
+            && matches!(self.status, None | Some(Status::Committed | Status::Refused | Status::All))
+            && self.hold_state.is_none()
+    }
+
     /// Each match has one hash of each condition. `None` stands for all entries. The condition that
     /// is usually the rarest comes first.
     pub(super) fn conditions(&self) -> Vec<Vec<Option<i64>>> {
@@ -130,6 +137,11 @@ pub(super) fn terms(number: i64, entry: &Entry) -> Vec<(i64, i64)> {
     hashes.sort_unstable();
     hashes.dedup();
     hashes.into_iter().map(row).collect()
+}
+
+/// Only these kinds can wait for funds.
+pub(super) fn refund_and_payout_hashes(merchant: Option<AccountId>) -> [Option<i64>; 2] {
+    [PaymentKind::Refund, PaymentKind::Payout].map(|it| Some(Class::Kind(it).hash(merchant)))
 }
 
 fn rare_classes(

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use tributary_types::TimeMs;
 
+use super::filter::refund_and_payout_hashes;
 use super::{Entry, Filter, Progress, SEGMENT_BITS, SPAN_BITS, one_of};
 use crate::sql::{Sql, sql};
 use crate::{Database, Result};
@@ -69,6 +70,11 @@ impl Database {
     ) -> Result<Found> {
         let mut left = self.numbers_of_period(progress, filter.from, filter.before).await?;
         left.end = left.end.min(below.unwrap_or(i64::MAX));
+        // Until the spans of release 0.3 are extended, any earlier refund may belong to the period.
+        let period_start = left.start;
+        if !progress.has_extended_spans() && filter.may_match_after_wait() {
+            left.start = progress.first;
+        }
         let mut page = Page { entries: Vec::new(), limit, misses: 0, leaves: 0 };
         let mut count = limit.saturating_add(1);
         for segments in READ_SEGMENTS {
@@ -76,7 +82,12 @@ impl Database {
                 break;
             }
             let start = (((left.end - 1) >> SEGMENT_BITS) + 1 - segments) << SEGMENT_BITS;
-            let found = self.candidates(filter, &(left.start.max(start)..left.end), count).await?;
+            let found = if left.end > period_start {
+                self.candidates(filter, &(period_start.max(start)..left.end), count).await?
+            } else {
+                let hashes = refund_and_payout_hashes(filter.merchant);
+                self.with_any_of(&hashes, &(left.start.max(start)..left.end), count).await?
+            };
             if let Some(number) = self.fill_page(&mut page, filter, found.numbers).await? {
                 return Ok(Found { entries: page.entries, next: Some(number + 1) });
             }
@@ -96,7 +107,9 @@ impl Database {
             let select = sql!("SELECT number, entry FROM index_payments WHERE number")
                 .and(one_of(&page.take_numbers(&mut numbers)))
                 .and(sql!("ORDER BY number DESC"));
-            for (number, entry) in self.numbered_entries(select).await? {
+            let mut entries = self.numbered_entries(select).await?;
+            self.set_decision_times(&mut entries).await?;
+            for (number, entry) in entries {
                 if !filter.matches(&entry) {
                     page.misses += 1;
                 } else if page.entries.len() == page.limit {

@@ -42,7 +42,9 @@ impl Related {
 impl Database {
     /// The entries with these payers and ids, oldest first.
     pub async fn indexed(&self, ids: &[(AccountId, PaymentId)]) -> Result<Vec<Entry>> {
-        Ok(without_numbers(self.entries_by_id(ids).await?))
+        let mut found = self.entries_by_id(ids).await?;
+        self.set_decision_times(&mut found).await?;
+        Ok(without_numbers(found))
     }
 
     /// One for each payment. Each comes with the link of its receipt.
@@ -53,12 +55,13 @@ impl Database {
         let first_legs: Vec<_> = payments.iter().filter_map(first_leg).collect();
         let mut parents = first_legs.clone();
         parents.extend(payments.iter().map(|(it, _)| (it.debit, it.id)));
-        let (children, is_cut) = self.entries_by_parent(&parents, RELATED_MAX).await?;
+        let (mut children, is_cut) = self.entries_by_parent(&parents, RELATED_MAX).await?;
+        self.set_decision_times(&mut children).await?;
         let mut all = HashMap::<Identity, Related>::new();
         for leg in self.indexed(&first_legs).await? {
             all.entry(leg.identity()).or_default().legs.push(leg);
         }
-        for child in children.into_iter().filter(|it| !it.outcome.is_refused()) {
+        for (_, child) in children.into_iter().filter(|it| !it.1.outcome.is_refused()) {
             let Some(parent) = child.parent() else { continue };
             let related = all.entry(parent).or_default();
             match child.receipt.link() {
@@ -121,15 +124,15 @@ impl Database {
         &self,
         parents: &[Identity],
         limit: u32,
-    ) -> Result<(Vec<Entry>, bool)> {
+    ) -> Result<(Vec<(i64, Entry)>, bool)> {
         let column = "parent_key IS NOT NULL AND parent_key";
         let (mut found, is_cut) = self.entries_by_key(column, parents, limit).await?;
         let wanted: HashSet<_> = parents.iter().collect();
         found.retain(|(_, it)| it.parent().is_some_and(|parent| wanted.contains(&parent)));
-        Ok((without_numbers(found), is_cut))
+        Ok((found, is_cut))
     }
 
-    async fn entries_by_key(
+    pub(super) async fn entries_by_key(
         &self,
         column: &'static str,
         ids: &[Identity],
@@ -161,6 +164,6 @@ fn first_leg((payment, link): &(Payment, Option<Link>)) -> Option<Identity> {
     }
 }
 
-fn without_numbers(entries: Vec<(i64, Entry)>) -> Vec<Entry> {
+pub(super) fn without_numbers(entries: Vec<(i64, Entry)>) -> Vec<Entry> {
     entries.into_iter().map(|(_, entry)| entry).collect()
 }

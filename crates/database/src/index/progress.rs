@@ -18,6 +18,10 @@ pub struct Progress {
     /// Whether all its writers have stored the terms that `Filter::has_decisions` needs.
     #[serde(default)]
     pub finds_decisions: bool,
+    /// The spans from this number on include the decision times of their refunds and payouts. Release
+    /// 0.3 does not extend spans, and drops this field whenever it writes.
+    #[serde(default)]
+    pub(super) extended_from: Option<i64>,
     pub(super) version: i64,
     /// Lists have the numbers from `first` to before `next`.
     pub(super) first: i64,
@@ -72,6 +76,10 @@ impl Progress {
         self.origin != earlier.origin
     }
 
+    pub(super) fn has_extended_spans(&self) -> bool {
+        self.extended_from.unwrap_or(self.next) <= self.first
+    }
+
     /// It includes those that a restore has lost.
     pub const fn event_count(&self) -> u64 {
         self.next.abs_diff(self.first)
@@ -94,8 +102,15 @@ impl Database {
         since: TimeMs,
     ) -> Result<(), WriteError> {
         let (phase, coverage) = (Phase::Following, Coverage { since, until: since });
-        let new =
-            Progress { phase, source, cursor, coverage, finds_decisions: true, ..progress.clone() };
+        let new = Progress {
+            phase,
+            source,
+            cursor,
+            coverage,
+            finds_decisions: true,
+            extended_from: Some(0),
+            ..progress.clone()
+        };
         self.change_index(progress, new, Vec::new()).await
     }
 

@@ -150,7 +150,7 @@ impl Database {
                 hold.take_back(&event);
             }
             if event.is_decision
-                && let Some(pending) = changes.pending(&event)
+                && let Some((_, pending)) = changes.pending(&event)
             {
                 pending.outcome = pending.receipt.code;
             }

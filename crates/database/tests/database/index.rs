@@ -1,5 +1,7 @@
 //! The index of payments, with events that no cluster has to make.
 
+mod waits;
+
 use serde_json::json;
 use tributary_database::Database;
 use tributary_database::index::{

@@ -14,12 +14,15 @@ use tributary_database::index::{Batch, Entry, LostEvents, Phase, Progress, Reten
 
 use super::reader::Reader;
 use super::{IndexError, complete_entries_of, cursor_of, source};
+use crate::times::DAY_MS;
 
 /// Without events, the coverage is stored this often.
 const IDLE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 const TRIM_INTERVAL: Duration = Duration::from_secs(5);
 const STEP_EXPIRIES_MAX: u32 = 2_048;
 const HOLD_READS_AT_ONCE_MAX: usize = 64;
+/// An index that is further behind waits for the HF chain, so that a rebuild keeps the order of events.
+const SKIP_HF_LAG_MS_MAX: u64 = DAY_MS;
 
 pub struct Follower {
     client: Client,
@@ -90,7 +93,9 @@ impl Follower {
                     self.task = has_more.then_some(Task::Rewind(lost));
                 }
                 Some(Task::Follow(mut reader)) => {
-                    let step = self.follow(&mut reader).await?;
+                    let has_old_spans = self.database.extend_old_spans(&mut self.progress).await?;
+                    let mut step = self.follow(&mut reader).await?;
+                    step.is_current &= !has_old_spans;
                     self.trim().await?;
                     self.task = Some(Task::Follow(reader));
                     return Ok(step);
@@ -119,7 +124,10 @@ impl Follower {
             return Err(IndexError::OtherSource);
         }
         let cursor = cursor_of(progress)?;
-        let checked = Box::pin(client.events(EventFilter::default(), &cursor, 1)).await;
+        // One chain checks the whole cursor against the restores.
+        let chain = client.chain_ids().into_iter().find(|it| *it != client.genesis().hf_chain());
+        let checked =
+            Box::pin(client.events(EventFilter { account: None, chain }, &cursor, 1)).await;
         match checked {
             Err(AskError::LostCursor(lost)) => {
                 tracing::warn!("the index goes back: {lost}");
@@ -141,7 +149,7 @@ impl Follower {
         // Most holds that end after the events read so far are captured in the unread ones.
         let asked = due.partition_point(|hold| hold.held_until() <= Some(before));
         let mut overdue = self.overdue(&due[..asked.min(STEP_EXPIRIES_MAX as usize)]).await?;
-        let read = reader.read(&self.client).await?;
+        let read = reader.read(&self.client, began.since_ms(before) <= SKIP_HF_LAG_MS_MAX).await?;
         overdue.retain(|hold| read.more_from.is_none_or(|time| hold.held_until() <= Some(time)));
         let events = complete_entries_of(&self.client, &read.entries).await?;
         self.read_until = read.more_from.map_or(began, |time| before.max(time));

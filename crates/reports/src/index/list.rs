@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::fmt;
 use std::str::FromStr;
 
-use tributary_client::{InvalidCursor, PaymentId, Reference, reference_of};
-use tributary_database::index::{Coverage, Entry, Filter};
+use tributary_client::{InvalidCursor, OutcomeCode, PaymentId, Reference, reference_of};
+use tributary_database::index::{Coverage, Entry, Filter, Progress};
 use tributary_database::texts::Subject;
 
-use super::{Index, IndexError};
+use super::{INDEX_WAIT_MAX, Index, IndexError, if_in_time};
 
 /// Payments with the wanted metadata that one page looks at, unless its limit is higher. Each can
 /// take two reads from the disk.
@@ -55,7 +55,7 @@ impl Index {
             pair => pair.filter(|_| number.is_none()),
         };
         let (entries, next) = match leading_pair {
-            Some(pair) => self.by_metadata(filter, pair, progress.coverage, id, limit).await?,
+            Some(pair) => self.by_metadata(filter, pair, &progress, id, limit).await?,
             // A rebuild gives new numbers, and the list would seem to end here.
             None if id.is_none() && number.is_none_or(|it| progress.has_given(it)) => {
                 let found = self.database.list_index(&progress, filter, number, limit).await?;
@@ -65,6 +65,25 @@ impl Index {
         };
         let entries = self.with_metadata(entries, metadata).await?;
         Ok(ListPage { entries, next, coverage: self.coverage_since(&progress).await? })
+    }
+
+    /// The refunds and payouts that wait for funds, which no history has. The first page is `None`
+    /// if the index does not answer, because the ledger's part of a list must not depend on it.
+    pub async fn awaiting_funds(
+        &self,
+        filter: &Filter,
+        cursor: Option<ListCursor>,
+        limit: usize,
+    ) -> Result<Option<ListPage>, IndexError> {
+        let read = async {
+            let mut page = self.list(filter, &[], cursor, limit).await?;
+            page.entries.retain(|it| it.outcome == OutcomeCode::AwaitingFunds);
+            Ok(Some(page))
+        };
+        match cursor {
+            Some(_) => read.await,
+            None => Ok(if_in_time("the refunds that wait", INDEX_WAIT_MAX, read).await),
+        }
     }
 
     async fn is_frequent(&self, (key, value): &(String, String)) -> Result<bool, IndexError> {
@@ -77,15 +96,19 @@ impl Index {
         &self,
         filter: &Filter,
         (key, value): &(String, String),
-        coverage: Coverage,
+        progress: &Progress,
         below: Option<PaymentId>,
         limit: usize,
     ) -> Result<(Vec<Entry>, Option<ListCursor>), IndexError> {
         let windows = &self.client.genesis().parameters;
         let end = filter.before.map(|it| it.plus_ms(windows.id_window_ahead_ms + 1));
         let below = below.or(end.map(|time| PaymentId::new(time, [0; 10])));
-        let start =
-            filter.from.unwrap_or_default().max(coverage.since).minus_ms(windows.id_window_back_ms);
+        let from = filter.from.unwrap_or_default().max(progress.coverage.since);
+        let accepted = match filter.from {
+            Some(_) => self.database.earliest_acceptance(progress, from).await?,
+            None => from,
+        };
+        let start = accepted.max(progress.coverage.since).minus_ms(windows.id_window_back_ms);
         let count = u32::try_from(limit).unwrap_or(u32::MAX).max(CANDIDATES_MIN);
         let found = self.database.payments_with_metadata(key, value, below, count).await?;
         let last = found

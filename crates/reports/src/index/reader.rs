@@ -1,9 +1,14 @@
 //! Reads the events of all chains at once, and merges them by block time. Unlike the pages of the SDK,
 //! it keeps what it has read ahead, so that no event is fetched twice.
+//!
+//! Refunds wait while the HF chain is down, and lists must show them then. So the reader can go on
+//! without that chain, whose events neither decide nor change those of the others.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
+use tokio::time::sleep;
 use tributary_client::{AskError, ChainId, Client, EventCursor, EventFilter, HistoryEntry, TimeMs};
 use tributary_database::index::APPEND_EVENTS_MAX;
 
@@ -11,11 +16,14 @@ use tributary_database::index::APPEND_EVENTS_MAX;
 pub(super) const PAGE_EVENTS: usize = 1_000;
 /// Of one chain in one call, and in memory.
 const PAGES_MAX: usize = APPEND_EVENTS_MAX / PAGE_EVENTS;
+/// A slow read of the HF chain is probed at this interval, and the probe has this long to answer.
+const PROBE_WAIT: Duration = Duration::from_secs(1);
 
 pub(super) struct Reader {
     /// After the events that were returned.
     pub(super) cursor: EventCursor,
     chains: BTreeMap<ChainId, ReadAhead>,
+    hf_silent_since: Option<Instant>,
 }
 
 pub(super) struct Events {
@@ -33,23 +41,44 @@ struct ReadAhead {
 
 impl Reader {
     pub(super) const fn new(cursor: EventCursor) -> Self {
-        Self { cursor, chains: BTreeMap::new() }
+        Self { cursor, chains: BTreeMap::new(), hf_silent_since: None }
     }
 
-    pub(super) async fn read(&mut self, client: &Client) -> Result<Events, AskError> {
+    /// With `may_skip_hf`, a silent HF chain is an error only after the client's deadline.
+    pub(super) async fn read(
+        &mut self,
+        client: &Client,
+        may_skip_hf: bool,
+    ) -> Result<Events, AskError> {
+        let hf_chain = client.genesis().hf_chain();
         let (chains, mut reads) = (client.chain_ids(), Vec::new());
         for chain in &chains {
             self.chains.entry(*chain).or_default();
         }
         for (chain, ahead) in &mut self.chains {
-            reads.push(ahead.fill(client, *chain, self.cursor.only(*chain)));
+            let (chain, start) = (*chain, self.cursor.only(*chain));
+            reads.push(async move {
+                tokio::select! {
+                    filled = ahead.fill(client, chain, start) => filled.map(|()| None),
+                    error = silence(client, chain), if may_skip_hf && chain == hf_chain => Ok(Some(error)),
+                }
+            });
         }
-        try_join_all(reads).await?;
+        let hf_error = try_join_all(reads).await?.into_iter().flatten().next();
         if client.chain_ids() != chains {
             // An added chain can have earlier events.
             return Ok(Events { entries: Vec::new(), more_from: Some(TimeMs::default()) });
         }
-        Ok(self.merge())
+        let Some(error) = hf_error else {
+            self.hf_silent_since = None;
+            return Ok(self.merge());
+        };
+        if self.hf_silent_since.get_or_insert_with(Instant::now).elapsed() >= client.deadline() {
+            return Err(error);
+        }
+        self.chains.entry(hf_chain).or_default().has_more = false;
+        // The coverage stays where it is, because the silent chain can have earlier events.
+        Ok(Events { more_from: Some(TimeMs::default()), ..self.merge() })
     }
 
     fn merge(&mut self) -> Events {
@@ -73,6 +102,17 @@ impl Reader {
             self.cursor.pass(chain, &event);
             time = event.time;
             entries.push((chain, event));
+        }
+    }
+}
+
+/// Ends once the chain does not answer a read that takes it no work.
+async fn silence(client: &Client, chain: ChainId) -> AskError {
+    let client = client.with_deadline(PROBE_WAIT);
+    loop {
+        sleep(PROBE_WAIT).await;
+        if let Err(error) = Box::pin(client.event_cursor(Some(chain), None)).await {
+            return error;
         }
     }
 }
