@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, Error, Result, ensure};
+use anyhow::{Context as _, Error, Result};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
     AdminAction, AmountText, AssetEntry, Backing, ClearingChange, Client, RegistryChange,
 };
-use tributary_ledger::rules_version::RULES_WITH_CLEARING;
 use tributary_reports::InstitutionNames;
 use tributary_reports::clearing::scheme_words;
 
@@ -100,12 +99,7 @@ pub(super) async fn run(context: &ClearingContext, root: &Path, decision: Decisi
     show_scheme(context, &asset).await
 }
 
-/// A node of an older release would take the new messages for a fault of the HF chain. Only a chain
-/// with the new rules is sure to have no such node.
 pub(super) async fn apply(client: &Client, root: &Path, change: ClearingChange) -> Result<()> {
-    let is_upgraded =
-        client.admin().rules().await?.iter().all(|it| it.value.version >= RULES_WITH_CLEARING);
-    ensure!(is_upgraded, "clearing needs newer rules: run `tributary rules upgrade` first");
     consent::apply(client, root, change.into()).await
 }
 

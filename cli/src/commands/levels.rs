@@ -14,7 +14,7 @@ use super::definite;
 use crate::documents::DocumentOptions;
 use crate::names::{Found, Name, find_customer};
 use crate::output::{Format, Rows, cells, print};
-use crate::policy::{label, require_rules};
+use crate::policy::label;
 
 #[derive(Debug, Subcommand)]
 pub enum LevelCommand {
@@ -56,7 +56,6 @@ pub async fn run(
     };
     let evidence = evidence.fingerprint()?;
     let Found { id: account, label, .. } = find_customer(client, root, &name).await?;
-    require_rules(client).await?;
     let change = ProfileChange { account, level, add_tags, remove_tags, evidence };
     definite(client.compliance().change_profile(change).await)?;
     let after = client.compliance().account(account).await.ok().flatten();

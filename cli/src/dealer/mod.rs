@@ -46,7 +46,7 @@ pub enum DealerCommand {
     /// List the merchants of all dealers.
     List,
     /// Tell prices and sign quotes from a file of reference rates, until Ctrl-C or SIGTERM.
-    Serve(ServeArguments),
+    Serve(Box<ServeArguments>),
 }
 
 pub async fn run(
@@ -68,7 +68,6 @@ pub async fn run(
 }
 
 async fn allow(client: &Client, root: &Path) -> Result<()> {
-    policy::require_rules(client).await?;
     if client.admin().governance(client.genesis().hf_chain()).await?.value.charter.is_some() {
         tell("Under a charter, each member may register dealers without this.");
         return Ok(());
@@ -80,7 +79,6 @@ async fn allow(client: &Client, root: &Path) -> Result<()> {
 }
 
 async fn register(client: &Client, root: &Path, names: &[Name], key: &KeyOption) -> Result<()> {
-    policy::require_rules(client).await?;
     let (merchants, path) = (own_merchants(client, root, names).await?, key.path(root));
     let public = keys::create_if_missing(&path)?;
     crate::keys::tested(&path).await?;
@@ -126,7 +124,6 @@ async fn check_dealer(client: &Client, mut accounts: Vec<AccountId>) -> Result<V
 }
 
 async fn revoke(client: &Client, root: &Path, names: &[Name]) -> Result<()> {
-    policy::require_rules(client).await?;
     set_key(client, root, &own_merchants(client, root, names).await?, None).await
 }
 

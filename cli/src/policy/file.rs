@@ -73,7 +73,6 @@ pub async fn publish(
     let policy =
         PolicyId { owner: arguments.own.then(|| client.institution()), name: arguments.name()? };
     let rules = compile(client, &arguments.file, format).await?;
-    super::change::require_rules(client).await?;
     let table = client.compliance().next_version(policy, rules).await?;
     let (version, count) = (table.version, table.rules.len());
     let label = label(policy, &InstitutionNames::read(client).await?);

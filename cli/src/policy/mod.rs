@@ -15,7 +15,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use tributary_client::{Client, PaymentId};
 
-pub use self::change::{apply, require_rules};
+pub use self::change::apply;
 use self::name::PolicyName;
 pub use self::name::label;
 use crate::output::Format;

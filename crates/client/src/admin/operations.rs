@@ -4,6 +4,7 @@
 //! [`operation`]. [`Admin::apply`] executes it, and its `Ok` means *done*. [`Admin::operate`]
 //! executes many, and returns a refusal as `Ok`.
 
+use tributary_chain::charter::CharterChange;
 use tributary_chain::operation::{FloatPolicy, OpenAccount, OpenMerchant, SetStatus};
 use tributary_chain::{AccountStatus, Action, Operation};
 use tributary_decisions::sdk::undecided::{ResultWithCause, Undecided, without_causes};
@@ -14,6 +15,7 @@ use tributary_types::{
 use tributary_wire::router::{Outcome, REQUEST_OPERATIONS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
+use super::first_use::is_publication;
 use crate::pay::reasons::reason;
 use crate::{Admin, ItemResult, NotFinal, OperationError, new_payment_id};
 
@@ -37,11 +39,17 @@ impl Admin<'_> {
     /// Executes one operation. `Ok` means that it is in force on every chain: a new merchant can be
     /// paid, and a frozen one cannot. Doing the same again changes nothing.
     ///
+    /// An institution that has removed itself can read no chain, so for it `Ok` means that the HF chain has
+    /// executed the removal.
+    ///
     /// # Errors
     /// [`OperationError`].
     pub async fn apply(self, operation: Operation) -> Result<(), OperationError> {
+        let is_leaving = matches!(&operation.action, Action::ChangeCharter(change)
+            if matches!(**change, CharterChange::Remove(it) if it.institution == self.client.institution()));
+        let waits = !is_leaving && !is_publication(&operation.action);
         let outcome = self.commit_operation(operation).await?;
-        if outcome.chain == self.client.genesis().hf_chain() {
+        if waits && outcome.chain == self.client.genesis().hf_chain() {
             self.wait_until_announced().await.map_err(OperationError::NotAnnounced)?;
         }
         Ok(())
@@ -52,6 +60,11 @@ impl Admin<'_> {
     /// takes care of both, for one operation.
     #[must_use = "each result can be a refusal"]
     pub async fn operate(self, operations: &[Operation]) -> Vec<ItemResult> {
+        for operation in operations {
+            if let Err(error) = self.check_first_use(&operation.action).await {
+                return vec![Err(error); operations.len()];
+            }
+        }
         without_causes(self.operate_with_doubts(operations).await.0)
     }
 
@@ -118,6 +131,7 @@ impl Admin<'_> {
         self,
         operation: Operation,
     ) -> Result<Outcome, OperationError> {
+        self.check_first_use(&operation.action).await?;
         let (id, mut operations) = (operation.id, [operation]);
         let result = self.operate_and_place(&mut operations).await.remove(0);
         let explain = |code| {

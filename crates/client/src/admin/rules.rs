@@ -65,13 +65,17 @@ impl Admin<'_> {
         self.client.learn_added_chains().await?;
         let mut all = Vec::new();
         for chain in self.client.chain_ids() {
-            let answer = self.client.read_as(chain, Query::Rules, "rules", |value| match value {
-                AnswerValue::Rules(rules) => Some(rules),
-                _ => None,
-            });
-            all.push(answer.await?);
+            all.push(self.rules_of(chain).await?);
         }
         Ok(all)
+    }
+
+    pub(super) async fn rules_of(self, chain: ChainId) -> Result<AsOf<RulesView>, AskError> {
+        let answer = self.client.read_as(chain, Query::Rules, "rules", |value| match value {
+            AnswerValue::Rules(rules) => Some(rules),
+            _ => None,
+        });
+        answer.await
     }
 
     /// Checks that every replica answers and knows the newest rules, and that the router does.

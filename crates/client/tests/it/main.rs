@@ -5,6 +5,7 @@
 mod balances;
 mod connect;
 mod copies;
+mod first_use;
 mod forms;
 mod headroom;
 mod keys;
