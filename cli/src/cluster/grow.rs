@@ -8,6 +8,7 @@ use std::path::Path;
 use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::Signal;
 use tributary_client::{ChainId, PublicKey, Validators};
+use tributary_service::args::fatal_error_in;
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_service::keys::public_key;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
@@ -216,6 +217,10 @@ impl LocalCluster {
         self.write(&topology)
     }
 
+    pub fn declare_bft(&self) -> Result<()> {
+        self.write(&Topology { uses_bft: true, ..Topology::load(&self.layout.topology())? })
+    }
+
     /// Fails with the last words of a node of this chain that has ended.
     pub fn check_nodes(&self, chain: ChainId) -> Result<()> {
         let topology = Topology::load(&self.layout.topology())?;
@@ -230,7 +235,10 @@ impl LocalCluster {
 
     fn check_log(&self, NodeEntry { name, role, .. }: &NodeEntry) -> Result<()> {
         let last = super::status::last_line(&self.layout.log(name));
-        ensure!(!last.starts_with(&format!("{role}: ")), "{name} does not start: {last}");
+        ensure!(
+            fatal_error_in(&last, &role.to_string()).is_none(),
+            "{name} does not start: {last}"
+        );
         Ok(())
     }
 

@@ -62,5 +62,6 @@ fn under_a_charter_a_switch_needs_a_resolution() {
     cluster.open_market();
     cluster.says("pay ann shop 2.00", 0, &["committed"]);
     cluster.says("merchants --settled", 0, &["2.00 GBP"]);
-    cluster.says("status --wait 120", 0, &["seats"]);
+    let status = cluster.run(&["status", "--wait", "120"]);
+    assert!(status.contains("seats") && !status.contains("uses_bft"), "{status}");
 }

@@ -1,8 +1,10 @@
 //! Four institutions deploy a cluster with the Byzantine-tolerant engine, or with Raft for a later switch.
 
 use std::fs;
+use std::time::Duration;
 
 use super::machine::{Machine, Site};
+use crate::cluster::wait_until;
 
 const NAMES: [&str; 4] = ["alpha", "bravo", "charlie", "delta"];
 const DECLARATION: &str = "uses_bft = true\n";
@@ -44,17 +46,18 @@ fn a_deployed_cluster_with_bft_pays_without_one_of_its_machines() {
 }
 
 #[test]
-fn a_deployed_chain_switches_only_with_the_declaration_which_an_older_bundle_leaves() {
+fn a_switch_declares_bft_to_all_machines_and_an_older_bundle_leaves_a_declaration() {
     let site = Site::new();
     let mut machines = deploy(&site, "raft");
     let alpha = &mut machines[0];
     alpha.says("tributary rules upgrade", 0, "");
-    alpha.says("tributary chain engine 2 bft --yes", 1, "must begin with `uses_bft = true`");
-    for machine in &mut machines {
-        let declared = DECLARATION.to_owned() + &topology(machine);
-        fs::write(machine.etc().join("topology.toml"), declared).unwrap();
-        machine.says("tributary deploy join bundle.json", 0, "");
-        assert!(topology(machine).starts_with(DECLARATION));
-    }
-    machines[0].says("tributary chain engine 2 bft --yes", 0, "Chain 2 runs bft");
+    alpha.says("tributary chain engine 2 bft --yes", 0, "Chain 2 runs bft");
+    let delta = &mut machines[3];
+    wait_until("another machine has the declaration", Duration::from_secs(60), || {
+        !delta.says("tributary status --wait 120", 0, "").contains("uses_bft")
+    });
+    let declared = DECLARATION.to_owned() + &topology(delta);
+    fs::write(delta.etc().join("topology.toml"), declared).unwrap();
+    delta.says("tributary deploy join bundle.json", 0, "");
+    assert!(topology(delta).starts_with(DECLARATION));
 }

@@ -67,8 +67,15 @@ fn an_operator_switches_a_chain_and_replaces_a_double_signer() {
         printed.contains("1 down or lying") && printed.contains("the raft chains sign"),
         "{printed}"
     );
-    assert!(printed.contains("chain 2 uses bft, so every node's topology.toml"), "{printed}");
+    assert!(!printed.contains("lacks `uses_bft`"), "{printed}");
+    // Release 0.3 switched without the line.
+    let topology = cluster.path().join("topology.toml");
+    let declared = fs::read_to_string(&topology).expect("read");
+    let undeclared = declared.strip_prefix("uses_bft = true\n").expect("the switch sets it");
+    fs::write(&topology, undeclared).expect("written");
+    cluster.says("status --wait 60", 0, &["`tributary chain engine 2 bft` sets it"]);
     cluster.says("chain engine 2 bft", 0, &["runs bft already"]);
+    assert_eq!(fs::read_to_string(&topology).expect("read"), declared);
     cluster.says("chain engine 2 raft", 1, &["no way back"]);
     cluster.says("validator remove 1 --chain 2", 1, &["use `validator replace`"]);
     cluster.says("chain add --nodes 3", 2, &["exactly 4 validators, not 3"]);

@@ -59,6 +59,11 @@ fn replace(cluster: &Cluster, role: &str, release: Release, programs: &Programs)
         .env_remove("TRIBUTARY_CLUSTER")
         .arg("--config")
         .arg(root.join(&name).join("config.toml"));
+    // These releases refuse the line that the switch has added.
+    let (topology, copy) =
+        (fs::read_to_string(root.join("topology.toml")), root.join("released.toml"));
+    fs::write(&copy, topology.expect("read").replace("uses_bft = true\n", "")).expect("written");
+    command.arg("--set").arg(format!("topology={}", copy.display()));
     let log = File::create(root.join(format!("logs/{name}.log"))).expect("a log");
     let child = command.stderr(log).spawn().expect("it starts");
     fs::write(root.join(format!("run/{name}.pid")), child.id().to_string()).expect("written");

@@ -6,11 +6,13 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{ChainEngine, ChainId, Client, EngineKind, EngineStage, ValidatorOrder};
-use tributary_reports::validators::{DECLARE_BFT, plan_switch};
+use tributary_reports::validators::plan_switch;
 
 use super::orders::{order_validators, watch};
+use crate::charter::consent::NeedsResolution;
 use crate::charter::in_use::topology;
 use crate::cluster::arguments::engine_parser;
+use crate::cluster::grow::LocalCluster;
 use crate::cluster::layout::Layout;
 use crate::commands::if_known;
 use crate::commands::rules::explain;
@@ -70,6 +72,12 @@ impl EngineArguments {
         let version = rules.iter().find(|it| it.chain == chain).map(|it| it.value.version);
         let version = version.with_context(|| format!("there is no active chain {chain}"))?;
         let now = client.admin().engine(chain).await?;
+        if now.stage != EngineStage::Raft
+            && !self.engine.is_raft()
+            && Kind::of(Layout::of_whole(root).root()) != Kind::Client
+        {
+            self.declare_bft(client, root).await?;
+        }
         match (now.stage, self.engine) {
             (EngineStage::Raft, EngineKind::Raft) | (EngineStage::Bft, EngineKind::Bft) => {
                 tell(&format!("Chain {chain} runs {} already.", self.engine));
@@ -90,23 +98,49 @@ impl EngineArguments {
             }
             (EngineStage::Raft, EngineKind::Bft) => {
                 let effect = plan_switch(client, &now, version).await?;
-                let listing = Listing::if_published(client, root).await?;
-                if listing.is_none() && !topology(root)?.uses_bft {
-                    // All nodes of a local cluster have one owner, and released programs may share its file.
-                    ensure!(Kind::of(Layout::of_whole(root).root()) == Kind::Local, DECLARE_BFT);
-                    tell(&format!("warning: {DECLARE_BFT}"));
-                }
                 confirm_signing(&effect, "order", self.yes || self.dry_run)?;
+                self.declare_bft(client, root).await?;
                 if !self.dry_run {
-                    if let Some(mut listing) = listing {
-                        listing.uses_bft = true;
-                        listing.commit(&listing.present().await?).await?;
-                    }
                     order_validators(client, root, chain, order).await?;
                 }
             }
         }
         if self.dry_run || self.no_wait { Ok(()) } else { wait_for_switch(client, chain).await }
+    }
+
+    /// Sets `uses_bft` in the topology. This precedes the order, because under a charter another
+    /// member's approval carries that out.
+    async fn declare_bft(&self, client: &Client, root: &Path) -> Result<()> {
+        let listing = match Listing::if_published(client, root).await? {
+            None if topology(root)?.uses_bft => return Ok(()),
+            None if Kind::of(root) == Kind::Deployed => Some(Listing::read(client, root).await?),
+            published => published,
+        };
+        match listing {
+            Some(_) if self.dry_run => {}
+            Some(mut listing) => {
+                listing.uses_bft = true;
+                let committed = listing.commit(&listing.present().await?).await;
+                if committed.as_ref().is_err_and(|error| error.is::<NeedsResolution>()) {
+                    tell(
+                        "The topology comes first. Once its proposal has passed, propose this command again.",
+                    );
+                }
+                committed?;
+            }
+            None => {
+                let elsewhere = "this directory cannot set `uses_bft` in the topology: run the command \
+                                 on a machine of the cluster, or after `cluster up`";
+                let local = LocalCluster::open(root)?.context(elsewhere)?;
+                if !self.dry_run {
+                    local.declare_bft()?;
+                    tell(
+                        "topology.toml now has `uses_bft`. Releases 0.1 and 0.2 need a copy without it.",
+                    );
+                }
+            }
+        }
+        Ok(())
     }
 }
 

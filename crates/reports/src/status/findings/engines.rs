@@ -3,7 +3,6 @@
 use super::Finding;
 use crate::status::engine::OffenceView;
 use crate::status::view::ChainView;
-use crate::validators::DECLARE_BFT;
 
 pub fn of(view: &ChainView) -> Vec<Finding> {
     let (chain, engine) = (view.chain, &view.engine);
@@ -37,8 +36,10 @@ pub fn of(view: &ChainView) -> Vec<Finding> {
         findings.push(Finding::warning(format!("switch {chain}"), text));
     }
     if !engine.is_declared && (engine.awaits_bft || !engine.kind.is_raft()) {
-        let text =
-            format!("chain {chain} uses bft, so {DECLARE_BFT} This machine's file does not.");
+        let text = format!(
+            "chain {chain} uses bft, but this machine's topology lacks `uses_bft`, so one liar can \
+             deceive an empty replica. `tributary chain engine {chain} bft` sets it."
+        );
         findings.push(Finding::warning(format!("topology {chain}"), text));
     }
     findings
