@@ -93,6 +93,7 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         api_keys: layout.api_keys(),
         listen,
         http: None,
+        idle_timeout_seconds: None,
         topology: Some(layout.topology()),
         customer_names: Some(layout.customer_names()),
         display_names: Some(root.to_owned()),

@@ -5,8 +5,13 @@ use std::time::Duration;
 pub const CONNECTIONS_MAX: usize = 16_384;
 /// Of the request line and all headers.
 pub const HEAD_BYTES_MAX: u32 = 32 << 10;
-/// For the TLS handshake, the next request's head, and its body, each.
+/// For the start of a connection, and for each request's body.
 pub const READ_TIME_MAX: Duration = Duration::from_secs(30);
+/// For the next request's head, unless `idle_timeout_seconds` says otherwise, and the most that it may say.
+pub const IDLE_SECONDS_DEFAULT: u32 = 30;
+pub const IDLE_SECONDS_MAX: u32 = 7_200;
+/// A download by HTTP/1.0 is held in memory, so that its length is known before it is sent.
+pub const HTTP10_DOWNLOAD_BYTES_MAX: usize = 1 << 20;
 /// A peer that takes no bytes for this long is disconnected. With HTTP/2 it holds for each stream.
 pub const WRITE_TIME_MAX: Duration = Duration::from_secs(30);
 /// Of what a caller still sends after an early refusal. Beyond these, its connection is reset.

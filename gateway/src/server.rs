@@ -2,6 +2,7 @@
 
 mod connection;
 mod http1;
+mod http10;
 mod http2;
 mod unread;
 
@@ -25,7 +26,7 @@ use tributary_service::settings::Settings as _;
 use crate::api::Api;
 use crate::clearing;
 use crate::health::Stage;
-use crate::limits::{CONNECTIONS_MAX, STOP_WAIT_MAX};
+use crate::limits::{CONNECTIONS_MAX, IDLE_SECONDS_DEFAULT, STOP_WAIT_MAX};
 use crate::responder::Responder;
 use crate::routes::Routes;
 use crate::settings::GatewaySettings;
@@ -51,6 +52,7 @@ pub struct Gateway {
     address: SocketAddr,
     tls: Option<Arc<Tls>>,
     connections: Arc<Semaphore>,
+    idle_max: Duration,
     api: Arc<Api>,
     routes: Arc<Routes>,
     responders: Vec<Responder>,
@@ -83,7 +85,9 @@ impl Gateway {
         api.chains.read_all(&api.client).await;
         let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let (address, responders) = (listener.local_addr()?, Responder::all(&api).await);
-        Ok(Self { listener, address, tls, connections, api, routes, responders })
+        let idle_seconds = settings.idle_timeout_seconds.unwrap_or(IDLE_SECONDS_DEFAULT);
+        let idle_max = Duration::from_secs(idle_seconds.into());
+        Ok(Self { listener, address, tls, connections, idle_max, api, routes, responders })
     }
 
     pub(crate) fn stage(&self) -> Stage {
@@ -133,6 +137,7 @@ impl Gateway {
                         stream,
                         tls,
                         Arc::clone(&self.routes),
+                        self.idle_max,
                         stopping.subscribe(),
                     );
                     tokio::spawn(async move {

@@ -25,6 +25,8 @@ use tributary_objects::Location;
 use tributary_reports::times::DAY_MS;
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 
+use crate::limits::IDLE_SECONDS_MAX;
+
 // The page of settings is generated from numbers in this crate.
 const INDEX_DAYS: u32 = 400;
 const INDEX_EVENTS_MAX: u64 = 100_000_000;
@@ -47,6 +49,10 @@ pub struct GatewaySettings {
     /// The address for probes and metrics. If it is not set, the gateway serves none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<SocketAddr>,
+    /// How long a connection stays open without a request. It must be longer than a load balancer
+    /// keeps its idle connections. If it is not set, it is 30. The most is 7,200.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_timeout_seconds: Option<u32>,
     /// The cluster's `topology.toml`. With it, the operator's pages name the processes and read
     /// their metrics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -207,6 +213,10 @@ impl Settings for GatewaySettings {
                 let reason = format!("it must be at least {least}");
                 return Err(SettingsError::Invalid { key: key.to_owned(), reason });
             }
+        }
+        if self.idle_timeout_seconds.is_some_and(|it| !(1..=IDLE_SECONDS_MAX).contains(&it)) {
+            let reason = format!("it must be from 1 to {IDLE_SECONDS_MAX}");
+            return Err(SettingsError::Invalid { key: "idle_timeout_seconds".to_owned(), reason });
         }
         if self.iso20022.as_ref().is_some_and(|it| !(1..=DAY_MS).contains(&it.timeout_ms())) {
             let (key, reason) = ("iso20022.timeout_seconds", "it must be from 1 to 86400");

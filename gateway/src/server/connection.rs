@@ -2,6 +2,7 @@
 
 use std::io::{self, Cursor};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Result;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
@@ -27,6 +28,7 @@ pub async fn serve(
     mut stream: TcpStream,
     tls: Option<TlsAcceptor>,
     routes: Arc<Routes>,
+    idle_max: Duration,
     mut stopping: watch::Receiver<()>,
 ) -> Result<()> {
     stream.set_nodelay(true)?;
@@ -38,13 +40,13 @@ pub async fn serve(
     let protocol = if is_http2 { "h2" } else { "http/1.1" };
     metrics::counter!("tributary_gateway_connections_total", "protocol" => protocol).increment(1);
     if is_http2 {
-        let served = Box::pin(http2::serve(socket, routes, &mut stopping)).await;
+        let served = Box::pin(http2::serve(socket, routes, idle_max, &mut stopping)).await;
         // A caller confirms what it reads. A closed socket would answer that with a reset.
         discard_until_closed(stream).await;
         return served;
     }
     let unread = Arc::<Unread>::default();
-    let served = http1::serve(socket, &routes, &unread, &mut stopping).await;
+    let served = http1::serve(socket, &routes, &unread, idle_max, &mut stopping).await;
     // hyper itself answers a head that is malformed or too long.
     if unread.is_closing() || served.as_ref().is_err_and(hyper::Error::is_parse) {
         discard_until_closed(stream).await;

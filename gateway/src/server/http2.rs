@@ -10,6 +10,7 @@ mod writes;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use axum::http::{HeaderMap, Request};
@@ -64,6 +65,7 @@ struct ResetCount {
 pub async fn serve(
     socket: impl Socket,
     routes: Arc<Routes>,
+    idle_max: Duration,
     stopping: &mut watch::Receiver<()>,
 ) -> Result<()> {
     let handshake = Builder::new()
@@ -82,7 +84,9 @@ pub async fn serve(
     let resets = ResetCount { since: Instant::now(), count: 0 };
     let requests =
         Requests { routes, small: FuturesUnordered::new(), tasks: JoinSet::new(), resets };
-    let Some(reason) = requests.serve(&mut connection, stopping).await? else { return Ok(()) };
+    let Some(reason) = requests.serve(&mut connection, idle_max, stopping).await? else {
+        return Ok(());
+    };
     connection.abrupt_shutdown(reason);
     timeout(HTTP2_CLOSE_TIME_MAX, poll_fn(|context| connection.poll_closed(context))).await??;
     ensure!(reason == Reason::NO_ERROR, "too many requests were cancelled or refused");
@@ -94,11 +98,12 @@ impl Requests {
     async fn serve(
         mut self,
         connection: &mut Connection<impl Socket, Bytes>,
+        idle_max: Duration,
         stopping: &mut watch::Receiver<()>,
     ) -> Result<Option<Reason>, h2::Error> {
         let (mut stop, mut is_stopping) = (pin!(stopping.changed()), false);
         while self.resets.count <= HTTP2_RESETS_MAX {
-            let idle_max = if is_stopping { HTTP2_CLOSE_TIME_MAX } else { READ_TIME_MAX };
+            let idle_max = if is_stopping { HTTP2_CLOSE_TIME_MAX } else { idle_max };
             // Replies come before the connection, so that one write carries many.
             tokio::select! {
                 biased;
