@@ -6,28 +6,37 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use tributary_client::TimeMs;
+use tributary_reports::times::{DayOrTime, Zone};
 pub use tributary_reports::times::{iso, parse_key_period, parse_period, parse_time, period_text};
-use tributary_reports::times::{parse_end, parse_start};
 
 use crate::exit::WrongUsage;
 
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Period {
-    /// The first day (2026-03-01, in UTC), or a time (2026-03-01T00:00:00+01:00).
-    #[arg(long, value_name = "DAY|TIME", value_parser = parse_start)]
-    pub from: Option<TimeMs>,
+    /// The first day (2026-03-01), or a time (2026-03-01T00:00:00+01:00).
+    #[arg(long, value_name = "DAY|TIME")]
+    from: Option<DayOrTime>,
     /// The last day, which is included, or a time, which is not.
-    #[arg(long, value_name = "DAY|TIME", value_parser = parse_end)]
-    pub to: Option<TimeMs>,
+    #[arg(long, value_name = "DAY|TIME")]
+    to: Option<DayOrTime>,
+    /// The time zone of these days, such as Europe/Berlin. A statement also has its times in it.
+    #[arg(long, value_name = "ZONE", default_value = "UTC")]
+    pub time_zone: Zone,
 }
 
 impl Period {
-    pub const fn is_given(self) -> bool {
+    pub const fn is_given(&self) -> bool {
         self.from.is_some() || self.to.is_some()
     }
 
-    pub fn range(self) -> Result<Range<TimeMs>> {
-        let range = self.from.unwrap_or_default()..self.to.unwrap_or(TimeMs::new(u64::MAX));
+    /// The first time of the period, and the first one after it.
+    pub fn ends(&self) -> (Option<TimeMs>, Option<TimeMs>) {
+        (self.from.map(|it| self.time_zone.start(it)), self.to.map(|it| self.time_zone.end(it)))
+    }
+
+    pub fn range(&self) -> Result<Range<TimeMs>> {
+        let (from, to) = self.ends();
+        let range = from.unwrap_or_default()..to.unwrap_or(TimeMs::new(u64::MAX));
         if range.is_empty() {
             let (from, to) = (iso(range.start), iso(range.end));
             bail!(WrongUsage(format!(

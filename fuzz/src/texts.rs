@@ -7,6 +7,7 @@ use std::str::FromStr;
 use tributary_client::{DocumentFingerprint, EventCursor, Salt, ShortId};
 use tributary_import::names::account_of;
 use tributary_ledger::Balance;
+use tributary_reports::times::Zone;
 use tributary_transport::Identity;
 use tributary_types::hash::parse_hex;
 use tributary_types::{
@@ -33,6 +34,11 @@ pub(crate) fn check(bytes: &[u8]) {
         let (imported, stored) = account_of(text).expect("the import takes each name of the API");
         assert_eq!(name, imported);
         assert!(stored.is_none_or(|it| !it.contains(char::is_control)));
+    }
+    let zone =
+        same_value::<Zone>(text).unwrap_or_else(|| "Pacific/Apia".parse().expect("it is a zone"));
+    if let Ok(day) = text.parse() {
+        assert!(zone.start(day) <= zone.end(day), "{}", zone.iso(zone.start(day)));
     }
     same_value::<Amount>(text);
     same_text::<Balance>(text);
@@ -89,6 +95,9 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         WORLD.genesis.hash().to_string(),
         WORLD.blocks[0].1.batches[0].operations[0].id.to_string(),
         OutcomeCode::Committed.to_string(),
+        "Europe/Berlin".to_owned(),
+        "+05:45".to_owned(),
+        "2011-12-30".to_owned(),
         "65535".to_owned(),
         r#"{"asset":"GBP","held":"5.00","as_of":"2026-03-01T09:30:00Z"}"#.to_owned(),
     ];

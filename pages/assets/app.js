@@ -139,9 +139,11 @@ document.addEventListener("keydown", (event) => {
 document.addEventListener("visibilitychange", follow);
 addEventListener("hashchange", takeKey);
 document.documentElement.classList.add("scripted");
-const zone = `zone=${-new Date().getTimezoneOffset()}`;
-hasNews = !document.cookie.split("; ").includes(zone);
-document.cookie = `${zone}; Path=/app; Max-Age=31536000; SameSite=Lax`;
+const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+for (const zone of [`time_zone=${timeZone}`, `zone=${-new Date().getTimezoneOffset()}`]) {
+  hasNews ||= !document.cookie.split("; ").includes(zone);
+  document.cookie = `${zone}; Path=/app; Max-Age=31536000; SameSite=Lax`;
+}
 lastFetch = Date.now();
 takeKey();
 localize(document);

@@ -3,7 +3,6 @@
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use tributary_client::wall_clock;
-use tributary_reports::times::iso;
 
 use crate::table::Table;
 use crate::visit::{Visit, encoded};
@@ -33,8 +32,7 @@ pub fn csv(parts: &[&str], table: &Table) -> Response {
 
 /// In the reader's zone.
 pub fn today(visit: &Visit) -> String {
-    let now = wall_clock().get().saturating_add_signed(visit.zone_ms);
-    iso(tributary_client::TimeMs::new(now))[..10].to_owned()
+    visit.zone.iso(wall_clock())[..10].to_owned()
 }
 
 /// The header of RFC 6266. A name that is not ASCII has a fallback that is.

@@ -16,6 +16,7 @@ use tributary_gateway::api_keys::Scope;
 use tributary_gateway::limits::WAIT_DEFAULT;
 use tributary_gateway::sessions::cookie;
 use tributary_gateway::{Api, Caller, GatewaySettings, Place, Problem};
+use tributary_reports::times::Zone;
 
 use crate::frame;
 use crate::merchant::takings::AllTakings;
@@ -24,8 +25,6 @@ use crate::operator::watch::Watch;
 
 /// How long a page waits for one answer of the cluster. An election takes less.
 pub const READ_WAIT: Duration = Duration::from_secs(2);
-/// No time zone is further from UTC.
-const ZONE_MINUTES_MAX: i64 = 15 * 60;
 
 /// What all requests share.
 pub struct Site {
@@ -41,8 +40,8 @@ pub struct Visit {
     pub caller: Caller,
     pub client: Client,
     pub uri: Uri,
-    /// How far the reader's clock is ahead of UTC. The script tells it in a cookie.
-    pub zone_ms: i64,
+    /// The reader's time zone, which the script tells in cookies.
+    pub zone: Zone,
     pub known_names: KnownNames,
     /// The database did not tell some text of this page.
     pub lacks_texts: AtomicBool,
@@ -87,7 +86,9 @@ impl FromRequestParts<Arc<Site>> for Visit {
         caller.wait = if parts.method.is_safe() { READ_WAIT } else { WAIT_DEFAULT };
         let segments = RawPathParams::from_request_parts(parts, site).await;
         let segments = segments.map_err(|_| Failure::wrong("The address is not UTF-8."))?;
-        let minutes = cookie(&parts.headers, "zone").and_then(|it| it.parse::<i64>().ok());
+        // The offset serves if the browser has a name that this program does not know.
+        let named = cookie(&parts.headers, "time_zone").and_then(|it| it.parse().ok());
+        let zone = named.or_else(|| Zone::fixed(cookie(&parts.headers, "zone")?.parse().ok()?));
         Ok(Self {
             site: Arc::clone(site),
             client: caller.client(),
@@ -96,7 +97,7 @@ impl FromRequestParts<Arc<Site>> for Visit {
             uri: parts.uri.clone(),
             known_names: KnownNames::default(),
             lacks_texts: false.into(),
-            zone_ms: minutes.unwrap_or(0).clamp(-ZONE_MINUTES_MAX, ZONE_MINUTES_MAX) * 60_000,
+            zone: zone.unwrap_or_default(),
             segments: segments.iter().map(|(name, it)| (name.to_owned(), it.to_owned())).collect(),
         })
     }

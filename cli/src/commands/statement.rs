@@ -40,8 +40,8 @@ pub async fn run(
         Format::Parquet => statement::Format::Parquet,
         Format::Pacs009 => bail!(crate::output::ONLY_WINDOWS),
     };
-    let (merchant, period) =
-        (find_merchant(client, root, name).await?.id, (period.from, period.to));
+    let merchant = find_merchant(client, root, name).await?.id;
+    let (period, zone) = (period.ends(), period.time_zone.clone());
     let source = match crate::database::open(root) {
         Ok(database) => Some(TextSource {
             is_behind: texts::catch_up(&database).await,
@@ -55,7 +55,7 @@ pub async fn run(
         }
     };
     let mut file =
-        StatementFile::open_with_texts(labels(client, root), merchant, period, format, source)
+        StatementFile::open_in_zone(labels(client, root), merchant, period, zone, format, source)
             .await?;
     while let Some(part) = file.next_part().await? {
         io::stdout().write_all(&part).map_err(stdout_error)?;

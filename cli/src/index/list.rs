@@ -116,7 +116,8 @@ pub async fn run(root: &Path, arguments: &ListArguments, format: Format) -> Resu
 impl ListArguments {
     async fn filter(&self, client: &Client, root: &Path) -> Result<Filter> {
         self.period.range()?;
-        let Self { kind, status, hold_state, period: Period { from, to: before }, .. } = *self;
+        let Self { kind, status, hold_state, .. } = *self;
+        let (from, before) = self.period.ends();
         let references = self.reference.as_deref().map(references_of).unwrap_or_default();
         let mut filter =
             Filter { kind, status, hold_state, references, from, before, ..Filter::default() };

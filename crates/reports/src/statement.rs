@@ -22,6 +22,7 @@ use tributary_client::{
 
 use self::source::Source;
 pub use self::source::TextSource;
+use crate::times::Zone;
 use crate::{Cell, Labels, Line};
 
 /// At the end of a format that has no field for it.
@@ -71,6 +72,7 @@ struct Summary {
     account: AccountId,
     asset: AssetEntry,
     period: Range<TimeMs>,
+    zone: Zone,
     /// The block from which the balances are computed.
     chain: ChainId,
     height: BlockHeight,
@@ -113,12 +115,25 @@ impl StatementFile {
         Self::open_with_texts(labels, account, period, format, None)
     }
 
-    /// Reads the balances of a merchant or customer. Without `from`, the period begins with the
-    /// cluster. It ends now at the latest, so the next statement can start where this one ends.
+    /// As [`StatementFile::open_in_zone`], in UTC.
     pub fn open_with_texts(
         labels: Labels,
         account: AccountId,
+        period: (Option<TimeMs>, Option<TimeMs>),
+        format: Format,
+        texts: Option<TextSource>,
+    ) -> BoxFuture<'static, Result<Self, WriteError>> {
+        Self::open_in_zone(labels, account, period, Zone::UTC, format, texts)
+    }
+
+    /// Reads the balances of a merchant or customer. Without `from`, the period begins with the
+    /// cluster. It ends now at the latest, so the next statement can start where this one ends.
+    /// Times are written with their offsets in `zone`.
+    pub fn open_in_zone(
+        labels: Labels,
+        account: AccountId,
         (from, before): (Option<TimeMs>, Option<TimeMs>),
+        zone: Zone,
         format: Format,
         texts: Option<TextSource>,
     ) -> BoxFuture<'static, Result<Self, WriteError>> {
@@ -132,7 +147,7 @@ impl StatementFile {
             let period = from.unwrap_or_default().min(end)..end;
             let (source, summary) = Source::open(labels, account, period, texts).await?;
             let period = from.unwrap_or(client.genesis().created).min(end)..end;
-            let summary = Summary { period, epochs, ..summary };
+            let summary = Summary { period, zone, epochs, ..summary };
             let written = Buffer::default();
             let mut writer = writer(format, written.clone(), &summary)?;
             writer.begin(&summary)?;
@@ -195,7 +210,9 @@ impl StatementFile {
 fn writer(format: Format, out: Buffer, of: &Summary) -> Result<Box<dyn Writer + Send>, WriteError> {
     let csv = |out, text_of| Box::new(plain::Csv { out: csv::Writer::from_writer(out), text_of });
     Ok(match format {
-        Format::Table => Box::new(plain::Table(out)),
+        Format::Table => {
+            Box::new(plain::Table { out, time_width: of.zone.iso(of.period.end).len() })
+        }
         Format::Csv => csv(out, Cell::in_csv),
         Format::DecimalCsv => csv(out, Cell::in_decimal_csv),
         Format::Json => Box::new(plain::Json { out, has_movement: false }),
@@ -229,8 +246,9 @@ impl Summary {
         let mut object = json!({
             "account": self.account,
             "currency": self.asset.code,
-            "from": crate::times::iso(self.period.start),
-            "to": crate::times::iso(self.period.end),
+            "from": self.zone.iso(self.period.start),
+            "to": self.zone.iso(self.period.end),
+            "time_zone": self.zone.to_string(),
             "chain": self.chain,
             "height": self.height,
             "opening_balance": self.opening,

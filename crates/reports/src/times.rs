@@ -1,5 +1,8 @@
 //! Times as people read and type them: ISO 8601, in UTC unless they have an offset.
 
+mod zone;
+
+use std::str::FromStr;
 use std::time::Duration;
 
 use time::format_description::well_known::Rfc3339;
@@ -8,10 +11,20 @@ use time::{Date, OffsetDateTime};
 use tributary_client::{KEY_KEPT_MIN, TimeMs};
 pub use tributary_verifier::words::iso;
 
+pub use self::zone::Zone;
+
 pub const DAY_MS: u64 = 24 * 3_600 * 1_000;
 const NS_PER_MS: i128 = 1_000_000;
 const UNITS_MS: [(&str, u64); 5] =
     [("d", DAY_MS), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
+/// One end of a period, as it was typed. A [`Zone`] turns it into a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DayOrTime {
+    /// The day that begins at this time in UTC.
+    Day(TimeMs),
+    Time(TimeMs),
+}
 
 /// A time with its offset from UTC.
 pub fn parse_time(text: &str) -> Result<TimeMs, String> {
@@ -43,21 +56,29 @@ pub fn parse_key_period(text: &str) -> Result<Duration, String> {
 
 /// The start of a day in UTC, or a time.
 pub fn parse_start(text: &str) -> Result<TimeMs, String> {
-    parse_day_or_time(text, 0)
+    text.parse().map(|it| Zone::UTC.start(it))
 }
 
 /// The end of a day in UTC, or a time.
 pub fn parse_end(text: &str) -> Result<TimeMs, String> {
-    parse_day_or_time(text, DAY_MS)
+    text.parse().map(|it| Zone::UTC.end(it))
 }
 
-fn parse_day_or_time(text: &str, after_midnight_ms: u64) -> Result<TimeMs, String> {
-    match Date::parse(text, format_description!("[year]-[month]-[day]")) {
-        Ok(day) => Ok(since_1970(day.midnight().assume_utc())?.plus_ms(after_midnight_ms)),
-        Err(_) => {
-            parse_time(text).map_err(|error| format!("it is no day like 2026-03-01; {error}"))
+impl FromStr for DayOrTime {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Ok(day) = Date::parse(text, format_description!("[year]-[month]-[day]")) {
+            return since_1970(day.midnight().assume_utc()).map(Self::Day);
         }
+        let wrong = |rule| format!("it is no day like 2026-03-01; {rule}{}", plus_hint(text));
+        parse_time(text).map(Self::Time).map_err(wrong)
     }
+}
+
+/// A plus sign that is not escaped in a URL arrives as a space.
+fn plus_hint(text: &str) -> &'static str {
+    if text.contains(' ') { "; in a query, + is %2B" } else { "" }
 }
 
 fn since_1970(moment: OffsetDateTime) -> Result<TimeMs, String> {

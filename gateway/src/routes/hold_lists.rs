@@ -4,9 +4,12 @@ use axum::Json;
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use tributary_database::index::{Filter, HoldState, Status};
+use tributary_reports::times::{DayOrTime, Zone};
 use utoipa::{IntoParams, ToSchema};
 
-use super::lists::{Pair, Time, from_index, page_limit, with_accounts, with_cursor, with_details};
+use super::lists::{
+    Pair, from_index, page_limit, period, with_accounts, with_cursor, with_details,
+};
 use crate::accounts::Account;
 use crate::caller::Caller;
 use crate::hold::Hold;
@@ -27,12 +30,15 @@ pub struct HoldQuery {
     /// `open`, `captured`, `voided` or `expired`.
     #[param(value_type = Option<String>, pattern = "^(open|captured|voided|expired)$", nullable = false)]
     state: Option<HoldState>,
-    /// Made from this block time on.
-    #[param(value_type = Option<String>, format = DateTime, nullable = false)]
-    from: Option<Parsed<Time>>,
-    /// Made before this block time.
-    #[param(value_type = Option<String>, format = DateTime, nullable = false)]
-    before: Option<Parsed<Time>>,
+    /// Made from this day (`2026-03-01`) or time on.
+    #[param(value_type = Option<String>, nullable = false)]
+    from: Option<Parsed<DayOrTime>>,
+    /// Made before this day or time.
+    #[param(value_type = Option<String>, nullable = false)]
+    before: Option<Parsed<DayOrTime>>,
+    /// The time zone of the days in `from` and `before`, such as `Europe/Berlin`. The default is UTC.
+    #[param(value_type = Option<String>, nullable = false)]
+    time_zone: Option<Parsed<Zone>>,
     /// As it was sent, or as it is shown.
     #[param(value_type = Option<String>, min_length = 1, max_length = 255, nullable = false)]
     reference: Option<Text>,
@@ -69,7 +75,8 @@ pub async fn list_holds(
 ) -> Result<Json<HoldList>, Problem> {
     let filter =
         Filter { status: Some(Status::Held), hold_state: query.state, ..Filter::default() };
-    let filter = with_details(filter, query.from, query.before, query.reference);
+    let filter =
+        with_details(filter, period(query.from, query.before, query.time_zone), query.reference);
     let filter = with_accounts(filter, &caller, query.customer, query.merchant).await?;
     let page = from_index(&caller, &filter, query.metadata, query.cursor, page_limit(query.limit)?)
         .await?;

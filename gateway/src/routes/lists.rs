@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 use tributary_client::{
     AccountId, HistoryEntry, InvalidCursor, PaymentCursor, PaymentKind, Receipt, TimeMs, csv_cell,
 };
-use tributary_database::index::{Filter, Status};
+use tributary_database::index::{Entry, Filter, Status};
 use tributary_database::texts::Texts;
-use tributary_reports::index::{ListPage, references_of};
-use tributary_reports::times::parse_time;
+use tributary_reports::index::{ListCursor, ListPage, references_of};
+use tributary_reports::times::{DayOrTime, Zone};
 use tributary_reports::{PresentPayment, texts};
 use utoipa::{IntoParams, ToSchema};
 
@@ -43,7 +43,9 @@ const COLUMNS: [&str; 12] = [
     "leg_of",
 ];
 /// They follow the texts, so that those keep their places.
-const LAST_COLUMNS: [&str; 3] = ["fee_of", "seized_by", "exchange_of"];
+const LAST_COLUMNS: [&str; 4] = ["fee_of", "seized_by", "exchange_of", "withdrawal"];
+/// The cursor of a list that has had its part from the index, and goes on with the ledger.
+const LEDGER_START: &str = "ledger";
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -55,12 +57,15 @@ pub struct PaymentQuery {
     /// A name or an id.
     #[param(value_type = Option<String>, nullable = false, example = "m1")]
     merchant: Option<Parsed<Account>>,
-    /// From this block time on.
-    #[param(value_type = Option<String>, format = DateTime, nullable = false)]
-    from: Option<Parsed<Time>>,
-    /// Before this block time.
-    #[param(value_type = Option<String>, format = DateTime, nullable = false)]
-    before: Option<Parsed<Time>>,
+    /// From this day (`2026-03-01`) or time on.
+    #[param(value_type = Option<String>, nullable = false)]
+    from: Option<Parsed<DayOrTime>>,
+    /// Before this day or time.
+    #[param(value_type = Option<String>, nullable = false)]
+    before: Option<Parsed<DayOrTime>>,
+    /// The time zone of the days in `from` and `before`, such as `Europe/Berlin`. The default is UTC.
+    #[param(value_type = Option<String>, nullable = false)]
+    time_zone: Option<Parsed<Zone>>,
     /// `committed`, `pending`, `refused`, `held`, `voided` or `all`. By default the first two.
     #[param(value_type = Option<String>, pattern = "^(committed|pending|refused|held|voided|all)$", nullable = false)]
     status: Option<Status>,
@@ -90,8 +95,6 @@ enum Format {
     Csv,
 }
 
-pub struct Time(TimeMs);
-
 /// A key of metadata, and its value.
 pub struct Pair(String, String);
 
@@ -101,7 +104,7 @@ pub struct PaymentList {
     /// The address of the next page, which can follow an empty one. Also in the header `Link`.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<String>,
-    /// Absent if the ledger has answered. Also in the headers `Index-Since` and `Index-Until`.
+    /// Absent if the ledger alone has answered. Also in the headers `Index-Since` and `Index-Until`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     index: Option<IndexCoverage>,
@@ -121,10 +124,14 @@ pub async fn list_payments(
     Query(query): Query<PaymentQuery>,
 ) -> Result<Response, Problem> {
     let filter = Filter { kind: query.kind, status: query.status, ..Filter::default() };
-    let filter = with_details(filter, query.from, query.before, query.reference);
+    let filter =
+        with_details(filter, period(query.from, query.before, query.time_zone), query.reference);
     let filter = with_accounts(filter, &caller, query.customer, query.merchant).await?;
     let limit = page_limit(query.limit)?;
     let (mut data, next, index) = match history_with(&filter).filter(|_| query.metadata.is_none()) {
+        Some(account) if filter.status == Some(Status::Pending) => {
+            Box::pin(pending_of(&caller, account, &filter, query.cursor, limit)).await?
+        }
         Some(account) => {
             let (data, next) =
                 Box::pin(from_ledger(&caller, account, &filter, query.cursor, limit)).await?;
@@ -132,10 +139,7 @@ pub async fn list_payments(
         }
         None => {
             let page = from_index(&caller, &filter, query.metadata, query.cursor, limit).await?;
-            let mut data = Vec::with_capacity(page.entries.len());
-            for entry in &page.entries {
-                data.push(index::shown(entry, caller.currency(entry.payment.asset).await?));
-            }
+            let data = shown(&caller, &page.entries).await?;
             (data, page.next.map(|it| it.to_string()), Some(IndexCoverage::from(page.coverage)))
         }
     };
@@ -152,13 +156,21 @@ pub async fn list_payments(
     })
 }
 
+/// The times of `from` and `before`. A day stands for its start in both.
+pub fn period(
+    from: Option<Parsed<DayOrTime>>,
+    before: Option<Parsed<DayOrTime>>,
+    zone: Option<Parsed<Zone>>,
+) -> [Option<TimeMs>; 2] {
+    let zone = zone.map(|it| it.0).unwrap_or_default();
+    [from, before].map(|end| end.map(|it| zone.start(it.0)))
+}
+
 pub fn with_details(
     filter: Filter,
-    from: Option<Parsed<Time>>,
-    before: Option<Parsed<Time>>,
+    [from, before]: [Option<TimeMs>; 2],
     reference: Option<Text>,
 ) -> Filter {
-    let [from, before] = [from, before].map(|time| time.map(|it| it.0.0));
     let references = reference.map(|it| references_of(&it.0)).unwrap_or_default();
     Filter { from, before, references, ..filter }
 }
@@ -182,7 +194,7 @@ pub async fn with_accounts(
     Ok(Filter { merchant: own.or(filter.merchant), is_for_merchant: own.is_some(), ..filter })
 }
 
-/// The account whose history has all that the filter asks for.
+/// The account whose history has all that the filter asks for, except for refunds that wait.
 const fn history_with(filter: &Filter) -> Option<AccountId> {
     match (filter.customer, filter.merchant, filter.kind, filter.status) {
         // A pending transfer has left its payer. A refund that waits has moved nothing.
@@ -190,6 +202,41 @@ const fn history_with(filter: &Filter) -> Option<AccountId> {
         | (None, Some(account), None, None | Some(Status::Committed)) => Some(account),
         _ => None,
     }
+}
+
+/// The refunds and payouts that wait come first, from the index. Transfers come from the ledger,
+/// because the index stands still while the chain of their payee is down.
+async fn pending_of(
+    caller: &Caller,
+    customer: AccountId,
+    filter: &Filter,
+    mut cursor: Option<String>,
+    limit: usize,
+) -> Result<(Vec<Payment>, Option<String>, Option<IndexCoverage>), Problem> {
+    let (mut data, mut coverage) = (Vec::new(), None);
+    if let Ok(below) = cursor.as_deref().map(ListCursor::from_str).transpose()
+        && let Some(page) = caller.api.index().awaiting_funds(filter, below, limit).await?
+    {
+        data = shown(caller, &page.entries).await?;
+        (cursor, coverage) = (None, Some(page.coverage.into()));
+        if page.next.is_some() || data.len() == limit {
+            let next = page.next.map_or_else(|| LEDGER_START.to_owned(), |it| it.to_string());
+            return Ok((data, Some(next), coverage));
+        }
+    }
+    let cursor = cursor.filter(|it| it != LEDGER_START);
+    let (transfers, next) =
+        from_ledger(caller, customer, filter, cursor, limit - data.len()).await?;
+    data.extend(transfers);
+    Ok((data, next.map(|it| it.to_string()), coverage))
+}
+
+async fn shown(caller: &Caller, entries: &[Entry]) -> Result<Vec<Payment>, Problem> {
+    let mut data = Vec::with_capacity(entries.len());
+    for entry in entries {
+        data.push(index::shown(entry, caller.currency(entry.payment.asset).await?));
+    }
+    Ok(data)
 }
 
 async fn from_ledger(
@@ -277,7 +324,7 @@ fn as_csv(payments: &[Payment]) -> Vec<u8> {
             let (reference, links) =
                 (csv_cell(&it.reference), (it.refund_of, it.capture_of, it.leg_of));
             let what = (it.id, &it.time, it.status, it.kind, it.payer, it.payee);
-            let last = (text_cells(it), it.fee_of, it.seized_by, it.exchange_of);
+            let last = (text_cells(it), it.fee_of, it.seized_by, it.exchange_of, &it.withdrawal);
             writer.serialize((what, it.amount, it.currency, reference, links, last))?;
         }
         writer.flush()?;
@@ -305,13 +352,5 @@ impl FromStr for Pair {
     fn from_str(text: &str) -> Result<Self, &'static str> {
         let pair = text.split_once(':').filter(|(key, _)| !key.is_empty());
         pair.map(|(key, value)| Self(key.into(), value.into())).ok_or("write it as KEY:VALUE")
-    }
-}
-
-impl FromStr for Time {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        parse_time(text).map(Self).map_err(|rule| format!("{rule}; in a query, + is %2B"))
     }
 }

@@ -5,29 +5,32 @@ use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream;
 use serde::Deserialize;
-use tributary_client::{AccountId, StatementError, TimeMs};
+use tributary_client::{AccountId, StatementError};
 use tributary_reports::Labels;
 use tributary_reports::statement::{self, StatementFile, WriteError};
-use tributary_reports::times::{parse_end, parse_start};
+use tributary_reports::times::{DayOrTime, Zone};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::accounts::{Account, in_path, no_such_account};
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::input::{Query, Segment};
+use crate::input::{Parsed, Query, Segment};
 use crate::problem::{Problem, unanswered};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct StatementQuery {
-    /// The first day (`2026-03-01`, in UTC), or a time.
-    #[param(nullable = false)]
-    from: Option<String>,
+    /// The first day (`2026-03-01`), or a time.
+    #[param(value_type = Option<String>, nullable = false)]
+    from: Option<Parsed<DayOrTime>>,
     /// The last day, which is included, or a time, which is not.
-    #[param(nullable = false)]
-    to: Option<String>,
+    #[param(value_type = Option<String>, nullable = false)]
+    to: Option<Parsed<DayOrTime>>,
+    /// The time zone of these days and of the file's times, such as `Europe/Berlin`. The default is UTC.
+    #[param(value_type = Option<String>, nullable = false)]
+    time_zone: Option<Parsed<Zone>>,
     #[param(inline, nullable = false)]
     format: Option<Format>,
 }
@@ -87,7 +90,8 @@ async fn download(
     account: AccountId,
     query: StatementQuery,
 ) -> Result<Response, Problem> {
-    let (from, to) = (time(query.from, "from", parse_start)?, time(query.to, "to", parse_end)?);
+    let zone = query.time_zone.map(|it| it.0).unwrap_or_default();
+    let (from, to) = (query.from.map(|it| zone.start(it.0)), query.to.map(|it| zone.end(it.0)));
     if from.zip(to).is_some_and(|(from, to)| from >= to) {
         return Err(Code::InvalidRequest.because("the period is empty").at("to"));
     }
@@ -106,7 +110,7 @@ async fn download(
     if texts.with_metadata {
         labels = labels.with_names(caller.api.name_book.clone());
     }
-    let file = StatementFile::open_with_texts(labels, account, (from, to), format, Some(texts));
+    let file = StatementFile::open_in_zone(labels, account, (from, to), zone, format, Some(texts));
     let file = file.await.map_err(problem)?.with_ids_for_customers();
     let parts = stream::try_unfold((file, place), async |(mut file, place)| {
         let part = file.next_part().await;
@@ -118,15 +122,6 @@ async fn download(
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"statement.{ending}\"")),
     ];
     Ok((headers, Body::from_stream(parts)).into_response())
-}
-
-fn time(
-    text: Option<String>,
-    field: &str,
-    parse: fn(&str) -> Result<TimeMs, String>,
-) -> Result<Option<TimeMs>, Problem> {
-    let time = text.as_deref().map(parse).transpose();
-    time.map_err(|rule| Code::InvalidRequest.because(rule).at(field))
 }
 
 fn problem(error: WriteError) -> Problem {

@@ -5,7 +5,6 @@ use tributary_client::{Balance, MemberHeadroom, TimeMs, wall_clock};
 use tributary_gateway::clearing::{headroom_of, lowest_by_quarter};
 use tributary_reports::clearing::scheme_words;
 use tributary_reports::status::clearing::of_scheme;
-use tributary_reports::times::iso;
 
 use super::{SchemePage, windows};
 use crate::cell::{self, Tone};
@@ -69,7 +68,7 @@ fn day(page: &SchemePage<'_>, member: &MemberHeadroom) -> Markup {
     let Some(lowest) = known.clone().min() else { return html! {} };
     let top = known.fold(member.level.cover, Balance::max);
     let label = |start: TimeMs| {
-        let local = iso(TimeMs::new(start.get().saturating_add_signed(page.visit.zone_ms)));
+        let local = page.visit.zone.iso(start);
         local.get(11..16).unwrap_or_default().to_owned()
     };
     let number = |minor: Balance| minor.to_string().parse().unwrap_or(0.0_f64);

@@ -2,7 +2,6 @@
 
 use maud::{Markup, Render, html};
 use tributary_client::{ChainId, HistoryEntry, MovementKind, MovementSums, PaymentCursor, TimeMs};
-use tributary_reports::times::{parse_end, parse_start};
 use tributary_reports::{Term, movement_word};
 
 use super::Shop;
@@ -149,9 +148,9 @@ fn page_is_newest(visit: &Visit) -> bool {
 
 /// Days are those of the reader's zone.
 fn period(visit: &Visit) -> Outcome<std::ops::Range<TimeMs>> {
-    let local = |time: TimeMs| time.get().saturating_add_signed(-visit.zone_ms);
-    let (from, to) = (visit.parsed_by("from", parse_start)?, visit.parsed_by("to", parse_end)?);
-    Ok(TimeMs::new(from.map_or(0, local))..TimeMs::new(to.map_or(u64::MAX, local)))
+    let from = visit.parsed("from")?.map(|it| visit.zone.start(it));
+    let to = visit.parsed("to")?.map(|it| visit.zone.end(it));
+    Ok(from.unwrap_or_default()..to.unwrap_or(TimeMs::new(u64::MAX)))
 }
 
 fn filters(visit: &Visit, has_kinds: bool) -> Markup {

@@ -8,7 +8,7 @@ use maud::{Markup, Render, html};
 use tributary_client::{StatementError, TimeMs, wall_clock};
 use tributary_gateway::limits::WAIT_DEFAULT;
 use tributary_reports::statement::{Format, StatementFile, WriteError};
-use tributary_reports::times::{iso, parse_end, parse_start};
+use tributary_reports::times::Zone;
 use tributary_reports::{Labels, PaymentWords, Term};
 
 use super::Shop;
@@ -53,36 +53,38 @@ struct FileKind {
 
 pub async fn page(visit: Visit) -> Outcome {
     let shop = Shop::open(&visit).await?;
-    let today = iso(wall_clock())[..10].to_owned();
+    let zone = visit.parsed("time_zone")?.unwrap_or_else(|| visit.zone.clone());
+    let today = zone.iso(wall_clock())[..10].to_owned();
     let from = visit.text("from").unwrap_or_else(|| format!("{}01", &today[..8]));
     let to = visit.text("to").unwrap_or(today);
     if let Some(key) = visit.text("format") {
         let kind = FILES.iter().find(|it| it.key == key);
         let kind = kind.ok_or_else(|| Failure::wrong("The format is csv, camt.053 or parquet."))?;
-        return file(&shop, &from, &to, kind).await;
+        return file(&shop, &from, &to, zone, kind).await;
     }
     let sheet = match visit.text("from") {
-        Some(_) => Some(sheet(&shop, &from, &to).await?),
+        Some(_) => Some(sheet(&shop, &from, &to, &zone).await?),
         None => None,
     };
     let content = html! {
         form.filters action=(visit.uri.path()) {
             label { "First day" input type="date" name="from" value=(from) required; }
             label { "Last day" input type="date" name="to" value=(to) required; }
+            label { "Time zone" input name="time_zone" value=(zone.to_string()) maxlength="64" required; }
             button.primary { "Show" }
             @for kind in &FILES {
                 button name="format" value=(kind.key) { "Download " (kind.name) }
             }
         }
-        p.quiet.screen { "A statement’s days are those of UTC. For a PDF, show the statement and print it." }
+        p.quiet.screen { "For a PDF, show the statement and print it." }
         @if let Some(sheet) = sheet { (sheet) }
     };
     shop.show("Statement", Live::Never, None, &content)
 }
 
-fn period(from: &str, to: &str) -> Outcome<Range<TimeMs>> {
+fn period(from: &str, to: &str, zone: &Zone) -> Outcome<Range<TimeMs>> {
     let wrong = |rule: String| Failure::wrong(sentence(&rule));
-    let period = parse_start(from).map_err(wrong)?..parse_end(to).map_err(wrong)?;
+    let period = zone.start(from.parse().map_err(wrong)?)..zone.end(to.parse().map_err(wrong)?);
     if period.is_empty() {
         return Err(Failure::wrong("The last day is before the first."));
     }
@@ -90,12 +92,12 @@ fn period(from: &str, to: &str) -> Outcome<Range<TimeMs>> {
 }
 
 /// As in the API's files, customers appear as ids. If the cluster fails, the download breaks off.
-async fn file(shop: &Shop<'_>, from: &str, to: &str, kind: &FileKind) -> Outcome {
-    let (period, place) = (period(from, to)?, shop.visit.caller.long_reply()?);
+async fn file(shop: &Shop<'_>, from: &str, to: &str, zone: Zone, kind: &FileKind) -> Outcome {
+    let (period, place) = (period(from, to, &zone)?, shop.visit.caller.long_reply()?);
     let labels = Labels::without_customers(shop.visit.client.with_deadline(WAIT_DEFAULT));
     let period = (Some(period.start), Some(period.end));
     let (id, texts) = (shop.view.account, Some(shop.visit.caller.text_source().await));
-    let opened = StatementFile::open_with_texts(labels, id, period, kind.format, texts).await;
+    let opened = StatementFile::open_in_zone(labels, id, period, zone, kind.format, texts).await;
     let file = opened.map_err(|error| match error {
         WriteError::Read(error) => failure(error),
         WriteError::Unfit(_) | WriteError::UnknownCustomer(_) => {
@@ -112,12 +114,12 @@ async fn file(shop: &Shop<'_>, from: &str, to: &str, kind: &FileKind) -> Outcome
     Ok(download::file(kind.media_type, &name, kind.ending, Body::from_stream(parts)))
 }
 
-async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
-    let period = period(from, to)?;
+async fn sheet(shop: &Shop<'_>, from: &str, to: &str, zone: &Zone) -> Outcome<Markup> {
+    let period = period(from, to, zone)?;
     let (id, _place) = (shop.view.account, shop.visit.caller.long_reply()?);
     let client = shop.visit.client.with_deadline(WAIT_DEFAULT);
     let mut statement = client.statement(id, period).await.map_err(failure)?;
-    let columns = ["Time in UTC", "~Order", "~Kind", "~From or to", ">Amount", "~>Balance"];
+    let columns = ["Time", "~Order", "~Kind", "~From or to", ">Amount", "~>Balance"];
     let mut table = Table::new("Movements", &columns);
     let mut rows = Vec::new();
     while statement.count <= ROWS_MAX
@@ -131,7 +133,7 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
         let kind = cell::text(words.movement);
         let order = cell::payment(&it.entry.payment, &texts);
         table.push([
-            cell::text(iso(it.entry.time)[..19].replace('T', " "))
+            cell::text(zone.iso(it.entry.time)[..19].replace('T', " "))
                 .with_notes([Some(kind.clone()), Some(cell::prose(&order.text))]),
             order,
             kind,
@@ -154,7 +156,7 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
     };
     Ok(html! { section.sheet {
         div.heading { h2 { "Statement from " (from) " to " (to) } button.link.screen.scripted #print type="button" { "Print" } }
-        p.quiet { "Account " code { (id.to_string()) } }
+        p.quiet { "Account " code { (id.to_string()) } ". Days and times are those of " (zone.to_string()) "." }
         (frame::facts(&sums))
         (table.or(empty))
     } })

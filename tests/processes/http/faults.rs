@@ -51,18 +51,33 @@ fn a_payout_that_waits_for_money_is_pending_until_its_address_says_otherwise() {
     let (api, cluster) = market();
     api.pay("1", &payment(500)).is(201, &json!({}));
     cluster.run(&["merchants", "--settled"]);
-    cluster.signal("relay-1", Signal::SIGSTOP);
+    wait_until("the index", WAIT, || api.get("/v1/payments").json["data"][0]["amount"] == "500");
+    let paused = cluster.pause(&["hf-1"]);
     let payout = json!({"kind": "payout", "payer": "shop", "payee": "ann", "amount": "200", "currency": "GBP"});
     // The timeout can end before the chain has answered. A retry has the same key.
     let submit = || Some(within(&api, 3, "2", &payout)).filter(|it| it.status != 504);
     let pending = eventually("the chain answers", WAIT, submit);
-    cluster.signal("relay-1", Signal::SIGCONT);
+    let listed = |query: &str| api.get(&format!("/v1/payments?{query}")).json["data"][0].take();
+    for whose in ["", "&customer=ann", "&merchant=shop"] {
+        wait_until("it is listed", WAIT, || {
+            listed(&format!("status=pending{whose}"))["id"] == pending.json["id"]
+        });
+    }
+    let next = api.get("/v1/payments?status=pending&customer=ann&limit=1").field("next");
+    api.get(&next).is(200, &json!({"data": [], "next": null}));
+    drop(paused);
     let pending = pending.is(202, &json!({"status": "pending", "code": "awaiting_funds"}));
     let url = pending.field("url");
     assert_eq!(pending.headers["location"], url.as_str());
     wait_until("the payout", WAIT, || api.get(&url).json["status"] == "committed");
     api.pay("2", &payout).is(201, &json!({"id": pending.field("id"), "replayed": true}));
     api.ann_has(9_700);
+
+    wait_until("the index", WAIT, || listed("kind=payout")["status"] == "committed");
+    let time = api.get(&url).field("time");
+    assert_eq!(listed(&format!("kind=payout&from={time}"))["time"], time);
+    assert!(listed(&format!("kind=payout&before={time}")).is_null());
+    assert_eq!(api.get("/v1/merchants/shop/statement").json["movements"][1]["time"], time);
 }
 
 #[test]

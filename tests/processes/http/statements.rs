@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{market, new_key, payment};
+use super::{Api, market, new_key, payment};
+use crate::cluster::Cluster;
 
 #[test]
 fn a_merchant_downloads_its_statement_in_every_format() {
@@ -30,6 +31,36 @@ fn a_merchant_downloads_its_statement_in_every_format() {
 
     api.get(&format!("{path}?from=2026-03-02&to=2026-03-01")).is(400, &json!({"field": "to"}));
     api.get("/v1/merchants/platform/statement").has_problem(403, "forbidden");
+    days_and_times_are_those_of_a_zone(&api, &cluster);
+}
+
+fn days_and_times_are_those_of_a_zone(api: &Api, cluster: &Cluster) {
+    let path = "/v1/merchants/shop/statement";
+    let march = format!("{path}?from=2020-03-01&to=2020-03-31&time_zone=Europe/Berlin");
+    let command = "statement shop --from 2020-03-01 --to 2020-03-31 --time-zone Europe/Berlin";
+    for file in [api.get(&march).json, cluster.json(&Vec::from_iter(command.split(' ')))] {
+        assert_eq!(
+            ["from", "to", "time_zone"].map(|it| &file["summary"][it]),
+            ["2020-03-01T00:00:00.000+01:00", "2020-04-01T00:00:00.000+02:00", "Europe/Berlin"]
+        );
+    }
+    let camt = api.get(&format!("{march}&format=camt.053")).text;
+    assert!(camt.contains("<ToDtTm>2020-03-31T23:59:59.999+02:00<"), "{camt}");
+    for (format, times) in [("json", 1_002), ("csv", 1_002), ("camt.053", 2_006)] {
+        let file = api.get(&format!("{path}?time_zone=Asia/Kathmandu&format={format}")).text;
+        assert_eq!(file.matches("+05:45").count(), times, "{format}");
+    }
+    // At any time, one of these zones has another day than UTC.
+    for zone in ["Pacific/Kiritimati", "-12:00"] {
+        let first =
+            api.get(&format!("{path}?time_zone={zone}")).json["movements"][0]["time"].take();
+        let day = &first.as_str().unwrap()[..10];
+        for (end, count) in [("from", 100), ("before", 0)] {
+            let list = api.get(&format!("/v1/payments?{end}={day}&time_zone={zone}")).json;
+            assert_eq!(list["data"].as_array().unwrap().len(), count, "{end} {zone}");
+        }
+    }
+    api.get(&format!("{path}?time_zone=Berlin")).is(400, &json!({"field": "time_zone"}));
 }
 
 #[test]

@@ -158,7 +158,7 @@ impl AddArguments {
             Some(code) => Some(names::asset(client, code).await?.id),
             None => None,
         };
-        let (Period { from, to: until }, slots) = (self.period, self.ranges(client).await?);
+        let ((from, until), slots) = (self.period.ends(), self.ranges(client).await?);
         Ok(Placement { institution, user, asset, purpose: self.purpose, from, until, slots })
     }
 

@@ -10,7 +10,6 @@ use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wa
 use super::{Line, Summary, TEXTS_MISSING, WriteError, Writer};
 use crate::OtherEnd;
 use crate::texts::printable;
-use crate::times::iso;
 use crate::xml::{DIGITS_MAX, Xml, check_currency};
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:camt.053.001.08";
@@ -39,7 +38,7 @@ impl<W: Write> Camt<W> {
         self.0.open("Bal")?;
         self.0.text("Tp/CdOrPrtry/Cd", code)?;
         self.amount(of, minor)?;
-        self.0.text("Dt/DtTm", &iso(at))?;
+        self.0.text("Dt/DtTm", &of.zone.iso(at))?;
         self.0.close("Bal")
     }
 
@@ -69,15 +68,20 @@ impl<W: Write> Camt<W> {
             }
             self.0.close("RmtInf")?;
         }
-        let Some(description) = &line.texts.description else { return Ok(()) };
-        let text: String = description.as_str().chars().take(INFORMATION_CHARACTERS_MAX).collect();
+        let withdrawal = line.texts.withdrawal.iter().map(|it| it.id.as_str());
+        let parts: Vec<_> =
+            withdrawal.chain(line.texts.description.iter().map(|it| it.as_str())).collect();
+        if parts.is_empty() {
+            return Ok(());
+        }
+        let text: String = parts.join(" ").chars().take(INFORMATION_CHARACTERS_MAX).collect();
         self.0.text("AddtlTxInf", &printable(&text))
     }
 }
 
 impl<W: Write> Writer for Camt<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
-        let (id, now) = (payment_id(new_payment_id()), iso(wall_clock()));
+        let (id, now) = (payment_id(new_payment_id()), summary.zone.iso(wall_clock()));
         // Here a period includes its end. So the closing balance has the date of the last day.
         let from = summary.period.start;
         let to = summary.period.end.minus_ms(1).max(from);
@@ -90,8 +94,8 @@ impl<W: Write> Writer for Camt<W> {
         self.0.text("Id", &id)?;
         self.0.text("CreDtTm", &now)?;
         self.0.open("FrToDt")?;
-        self.0.text("FrDtTm", &iso(from))?;
-        self.0.text("ToDtTm", &iso(to))?;
+        self.0.text("FrDtTm", &summary.zone.iso(from))?;
+        self.0.text("ToDtTm", &summary.zone.iso(to))?;
         self.0.close("FrToDt")?;
         self.0.open("Acct")?;
         self.0.text("Id/Othr/Id", &account_id(summary.account))?;
@@ -105,7 +109,8 @@ impl<W: Write> Writer for Camt<W> {
 
     fn movement(&mut self, summary: &Summary, line: &Line, _: Balance) -> io::Result<()> {
         let (movement, payment) = (&line.movement, &line.movement.entry.payment);
-        let (time, reference) = (iso(movement.entry.time), payment.reference.to_string());
+        let (time, reference) =
+            (summary.zone.iso(movement.entry.time), payment.reference.to_string());
         // Importers drop entries whose reference they know. A position is unique in its epoch; a
         // payment id only on its chain.
         let (chain, position) = (movement.chain, movement.entry.position);

@@ -7,28 +7,33 @@ use tributary_client::{Balance, TimeMs};
 
 use super::{Line, Summary, Sums, TEXTS_MISSING, Writer};
 use crate::texts::{printable, shown_reference};
-use crate::times::iso;
 use crate::{Cell, Term, cells, sum_lines};
 
 /// Its columns have fixed widths, because a row is written before the next one is known.
-pub struct Table<W>(pub W);
+pub struct Table<W> {
+    pub out: W,
+    pub time_width: usize,
+}
 
 impl<W: Write> Table<W> {
     fn row(
         &mut self,
         [time, kind, amount, balance, reference, other]: [&str; 6],
     ) -> io::Result<()> {
-        let row =
-            format!(" {time:<24}  {kind:<10} {amount:>17} {balance:>18}  {reference:<24}  {other}");
-        writeln!(self.0, "{}", row.trim_end())
+        let width = self.time_width;
+        let row = format!(
+            " {time:<width$}  {kind:<10} {amount:>17} {balance:>18}  {reference:<24}  {other}"
+        );
+        writeln!(self.out, "{}", row.trim_end())
     }
 }
 
 impl<W: Write> Writer for Table<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
-        let (from, to) = (iso(summary.period.start), iso(summary.period.end));
-        writeln!(self.0, "Statement of {} ({})", summary.name, summary.account)?;
-        writeln!(self.0, "from {from} to {to}\n")?;
+        let (from, to) =
+            (summary.zone.iso(summary.period.start), summary.zone.iso(summary.period.end));
+        writeln!(self.out, "Statement of {} ({})", summary.name, summary.account)?;
+        writeln!(self.out, "from {from} to {to}\n")?;
         self.row(["TIME", "MOVEMENT", "AMOUNT", "BALANCE", "REFERENCE", "COUNTERPARTY"])?;
         self.row([&from, "opening", "", &summary.money(summary.opening).to_string(), "", ""])
     }
@@ -36,7 +41,7 @@ impl<W: Write> Writer for Table<W> {
     fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let entry = &line.movement.entry;
         self.row([
-            &iso(entry.time),
+            &summary.zone.iso(entry.time),
             line.words.shown,
             &line.amount.to_string(),
             &summary.money(balance).to_string(),
@@ -46,6 +51,9 @@ impl<W: Write> Writer for Table<W> {
         if let Some(end) = &line.other_end {
             let way = if line.movement.change.is_negative() { "to" } else { "from" };
             self.row(["", "", "", "", &format!("{} {way} {}", end.amount, end.label), ""])?;
+        }
+        if let Some(withdrawal) = &line.texts.withdrawal {
+            self.row(["", "", "", "", &withdrawal.id, ""])?;
         }
         let Some(description) = &line.texts.description else { return Ok(()) };
         self.row(["", "", "", "", &printable(description.as_str()), ""])
@@ -65,11 +73,11 @@ impl<W: Write> Writer for Table<W> {
             }
         }
         lines.push(("= closing balance", summary.money(summary.closing), &as_of));
-        write!(self.0, "\n{}", sum_lines(&lines))?;
+        write!(self.out, "\n{}", sum_lines(&lines))?;
         if summary.lacks_texts {
-            writeln!(self.0, "\nSome {TEXTS_MISSING}.")?;
+            writeln!(self.out, "\nSome {TEXTS_MISSING}.")?;
         }
-        self.0.flush()
+        self.out.flush()
     }
 }
 
@@ -94,7 +102,7 @@ impl<W: Write> Csv<W> {
         minor: Balance,
     ) -> io::Result<()> {
         let cells = Line::COLUMNS.iter().map(|column| match *column {
-            "time" => iso(time),
+            "time" => of.zone.iso(time),
             "kind" => kind.to_owned(),
             "currency" => of.asset.code.to_string(),
             "chain" => of.chain.to_string(),
@@ -115,7 +123,9 @@ impl<W: Write> Writer for Csv<W> {
 
     fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let more = cells![summary.money(balance), "", line.words.movement];
-        self.row(line.cells().into_iter().chain(more), line.last_cells())
+        let mut cells = line.cells();
+        cells[0] = summary.zone.iso(line.movement.entry.time).into();
+        self.row(cells.into_iter().chain(more), line.last_cells())
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
@@ -135,8 +145,9 @@ impl<W: Write> Writer for Json<W> {
         write!(self.out, "{{\"summary\": {summary:#},\n\"movements\": [")
     }
 
-    fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
+    fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let mut movement = line.json();
+        movement["time"] = json!(summary.zone.iso(line.movement.entry.time));
         movement["balance"] = json!(balance);
         let comma = if std::mem::replace(&mut self.has_movement, true) { "," } else { "" };
         write!(self.out, "{comma}\n  {movement}")
