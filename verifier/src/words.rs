@@ -7,7 +7,7 @@ use tributary_chain::operation::InstitutionEntry;
 use tributary_chain::regulator::{Measure, Order};
 use tributary_ledger::Balance;
 use tributary_ledger::clearing::Scheme;
-use tributary_types::{InstitutionId, TimeMs};
+use tributary_types::{AccountId, Amount, InstitutionId, TimeMs};
 
 use crate::money::Money;
 
@@ -54,12 +54,23 @@ pub(crate) fn institutions(ids: &[InstitutionId], all: &[InstitutionEntry]) -> V
 
 /// A regulator's order with all its fields. It has no currency, because that is the account's.
 #[must_use]
-pub fn order(Order { name, account, measure, document, expires }: &Order) -> String {
+pub fn order(order: &Order) -> String {
+    named_order(order, &|account| account.to_string(), &|amount| format!("{amount} minor units"))
+}
+
+/// As [`order`], for a reader that knows the accounts' names or their currency.
+#[must_use]
+pub fn named_order(
+    Order { name, account, measure, document, expires }: &Order,
+    label: &dyn Fn(AccountId) -> String,
+    money: &dyn Fn(Amount) -> String,
+) -> String {
+    let account = label(*account);
     let measure = match measure {
         Measure::Block => format!("block {account}, so that it can neither pay nor be paid"),
-        Measure::BlockAmount(amount) => format!("block {amount} minor units of {account}"),
+        Measure::BlockAmount(amount) => format!("block {} of {account}", money(*amount)),
         Measure::Seize { amount, to } => {
-            format!("seize {amount} minor units of {account}, and pay them to {to}")
+            format!("seize {} of {account}, and pay them to {}", money(*amount), label(*to))
         }
         Measure::Lift(it) => format!("lift the order {} of {} from {account}", it.id, it.regulator),
     };

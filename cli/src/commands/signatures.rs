@@ -4,26 +4,32 @@
 //! The file is not trusted. `sign` derives its words and the hash from the same fields, and the command
 //! that submits it compares those with what it was asked to do.
 
+mod names;
+mod words;
+
 use std::path::{Path, PathBuf};
 use std::slice::from_ref;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use tributary_chain::signers::joint_message;
-use tributary_chain::terms::{ExchangeTerms, Terms, approval_message, legs};
+use tributary_chain::terms::{Terms, approval_message};
 use tributary_client::compliance::{RegulatorOrder, SignedOrder};
 use tributary_client::{
-    AccountId, AccountSigners, AskError, Client, Hash, InstitutionId, JointSignature, KeySignature,
-    Payment, Purpose, Request, Signers, SignersChange, SignersOrder, TimeMs, wall_clock,
+    AccountSigners, AskError, Client, Hash, InstitutionId, JointSignature, KeySignature, Payment,
+    Request, Signers, SignersOrder, TimeMs, wall_clock,
 };
 use tributary_service::keys::Signer;
 use tributary_types::codec::{Encode as _, decode_exact};
 
+use self::names::ClaimedNames;
+pub use self::words::in_words;
 use crate::confirm::confirm_signing;
 use crate::deploy::files::{read_json, write_json};
 use crate::exit::{WrongUsage, tell};
-use crate::times::{iso, period_text};
+use crate::times::iso;
 
 const WHAT: &str = "file of signatures";
 
@@ -57,6 +63,8 @@ pub struct SignArguments {
     /// Do not ask before signing.
     #[arg(long)]
     yes: bool,
+    #[arg(from_global)]
+    cluster: Option<PathBuf>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -65,6 +73,9 @@ struct SignatureFile {
     cluster: Hash,
     subject: Subject,
     signatures: Vec<KeySignature>,
+    /// Stored where [`Subject::place_of_names`] says.
+    #[serde(skip)]
+    names: ClaimedNames,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -88,16 +99,22 @@ enum Subject {
     RegulatorOrder(RegulatorOrder),
 }
 
-/// `sign`. It needs no cluster.
+/// `sign`. It needs no cluster, but takes further names from one.
 pub async fn sign(arguments: &SignArguments) -> Result<()> {
-    let mut file: SignatureFile = read_json(&arguments.file, WHAT)?;
+    let mut file = SignatureFile::read(&arguments.file)?;
+    let mut names = file.names.checked(&file.cluster);
+    if let Some(root) = arguments.cluster.clone().or_else(crate::directory::installed)
+        && let Err(error) = names.complete(&root, &file).await
+    {
+        tell(&format!("warning: names or currencies may be missing: {error:#}"));
+    }
     confirm_signing(
-        &format!("In cluster {}:\n{}", file.cluster, file.words()?),
+        &format!("In cluster {}:\n{}", file.cluster, file.subject.words(&names)?),
         "approve",
         arguments.yes,
     )?;
     file.sign(&arguments.key).await?;
-    write_json(&arguments.file, &file)?;
+    file.write(&arguments.file)?;
     tell(&format!("It is signed. Signatures in the file: {}.", file.signatures.len()));
     Ok(())
 }
@@ -108,7 +125,12 @@ impl SignatureOptions {
     }
 
     /// Without these options, the request stays as it is.
-    pub async fn sign_request(&self, client: &Client, request: Request) -> Result<Request> {
+    pub async fn sign_payment(
+        &self,
+        client: &Client,
+        root: &Path,
+        request: Request,
+    ) -> Result<Request> {
         if !self.is_given() {
             return Ok(request);
         }
@@ -126,18 +148,25 @@ impl SignatureOptions {
             version,
             expires,
         };
-        let signatures = self.collect(client, subject, stored, &[signers]).await?;
+        let signatures = self.collect(client, (root, ""), subject, stored, &[signers]).await?;
         Ok(request.with_joint_signature(JointSignature { expires, signatures }))
     }
 
     pub async fn sign_order(
         &self,
         client: &Client,
+        root: &Path,
         order: SignersOrder,
         signers: &Signers,
     ) -> Result<SignersOrder> {
         let signatures = self
-            .collect(client, Subject::Order(order.clone()), self.stored()?, from_ref(signers))
+            .collect(
+                client,
+                (root, ""),
+                Subject::Order(order.clone()),
+                self.stored()?,
+                from_ref(signers),
+            )
             .await?;
         Ok(SignersOrder { signatures, ..order })
     }
@@ -150,34 +179,45 @@ impl SignatureOptions {
     pub async fn sign_as_regulator(
         &self,
         client: &Client,
+        (root, typed): (&Path, &str),
         order: RegulatorOrder,
         signers: &Signers,
     ) -> Result<SignedOrder> {
         let subject = Subject::RegulatorOrder(order);
-        let signatures = self.collect(client, subject, self.stored()?, from_ref(signers)).await?;
+        let signatures =
+            self.collect(client, (root, typed), subject, self.stored()?, from_ref(signers)).await?;
         Ok(SignedOrder { order, signatures })
     }
 
     fn stored(&self) -> Result<Option<SignatureFile>> {
-        self.signatures.as_ref().filter(|it| it.exists()).map(|it| read_json(it, WHAT)).transpose()
+        self.signatures
+            .as_ref()
+            .filter(|it| it.exists())
+            .map(|it| SignatureFile::read(it))
+            .transpose()
     }
 
-    /// Each of `groups` must reach its threshold.
+    /// Each of `groups` must reach its threshold. `typed` is what the command line calls the account.
     async fn collect(
         &self,
         client: &Client,
+        (root, typed): (&Path, &str),
         subject: Subject,
         stored: Option<SignatureFile>,
         groups: &[Signers],
     ) -> Result<Vec<KeySignature>> {
-        let mut file =
-            SignatureFile { cluster: *client.cluster(), subject, signatures: Vec::new() };
+        let mut file = SignatureFile {
+            cluster: *client.cluster(),
+            subject,
+            signatures: Vec::new(),
+            names: ClaimedNames::default(),
+        };
         let hash = file.hash()?;
         if let Some(stored) = stored {
             ensure!(
                 stored.hash()? == hash,
                 "the {WHAT} is for something else, or for earlier keys: {}",
-                stored.words()?
+                stored.subject.words(&stored.names.checked(&stored.cluster))?
             );
             stored.signatures.into_iter().for_each(|it| file.add(it));
         }
@@ -196,7 +236,9 @@ impl SignatureOptions {
         }
         let next = match &self.signatures {
             Some(path) => {
-                write_json(path, &file)?;
+                file.names =
+                    ClaimedNames::read(client, root, &file.subject.accounts()?, typed).await;
+                file.write(path)?;
                 format!(
                     "Each further signer runs `tributary sign {} --key FILE`. Then repeat this command",
                     path.display()
@@ -220,9 +262,10 @@ impl SignatureOptions {
 
 impl ApprovalOptions {
     /// `None` without these options.
-    pub async fn collect(
+    pub async fn approve_payment(
         &self,
         client: &Client,
+        root: &Path,
         request: &Request,
     ) -> Result<Option<JointSignature>> {
         let options = SignatureOptions {
@@ -243,7 +286,7 @@ impl ApprovalOptions {
         let groups: Vec<_> = demanded.flat_map(|it| it.approvals).map(|it| it.1).collect();
         let (sender, terms) = (client.institution(), request.terms().to_bytes());
         let subject = Subject::Approval { sender, payment, terms, expires };
-        let signatures = options.collect(client, subject, stored, &groups).await?;
+        let signatures = options.collect(client, (root, ""), subject, stored, &groups).await?;
         Ok(Some(JointSignature { expires, signatures }))
     }
 }
@@ -265,7 +308,38 @@ fn expiry(client: &Client, request: &Request, stored: Option<&SignatureFile>) ->
     Ok(expires)
 }
 
+impl Subject {
+    /// The JSON object that has the field `names`. Release 0.3 refuses a file with an unknown field further out.
+    const fn place_of_names(&self) -> &'static str {
+        match self {
+            Self::Payment { .. } => "/subject/payment/payment",
+            Self::Approval { .. } => "/subject/approval/payment",
+            Self::Order(_) => "/subject/order",
+            Self::RegulatorOrder(_) => "/subject/regulator_order",
+        }
+    }
+}
+
 impl SignatureFile {
+    fn read(path: &Path) -> Result<Self> {
+        let (mut file, json): (Self, Value) = (read_json(path, WHAT)?, read_json(path, WHAT)?);
+        if let Some(names) =
+            json.pointer(file.subject.place_of_names()).and_then(|it| it.get("names"))
+        {
+            file.names = serde_json::from_slice(&serde_json::to_vec(names)?)
+                .with_context(|| format!("the names in the {WHAT} are damaged"))?;
+        }
+        Ok(file)
+    }
+
+    fn write(&self, path: &Path) -> Result<()> {
+        let mut json = serde_json::to_value(self)?;
+        let place =
+            json.pointer_mut(self.subject.place_of_names()).context("the file has no subject")?;
+        place["names"] = serde_json::to_value(&self.names)?;
+        write_json(path, &json)
+    }
+
     const fn expires(&self) -> Option<TimeMs> {
         match self.subject {
             Subject::Payment { expires, .. }
@@ -306,82 +380,6 @@ impl SignatureFile {
         self.signatures.retain(|it| it.key != new.key);
         self.signatures.push(new);
     }
-
-    fn words(&self) -> Result<String> {
-        let (sender, payment, terms, expires) = match &self.subject {
-            Subject::Payment { sender, payment, terms, expires, .. }
-            | Subject::Approval { sender, payment, terms, expires } => {
-                (sender, payment, read_terms(terms)?, expires)
-            }
-            Subject::RegulatorOrder(order) => return Ok(tributary_verifier::words::order(order)),
-            Subject::Order(SignersOrder { account, change, .. }) => {
-                return Ok(match change {
-                    SignersChange::Set(new) => {
-                        format!("Replace the keys of {account}. {}", in_words(new))
-                    }
-                    SignersChange::ObjectToReset(_) => {
-                        format!("Object to the reset of the keys of {account}.")
-                    }
-                    _ => bail!("this order needs no signature"),
-                });
-            }
-        };
-        let is_approval = matches!(self.subject, Subject::Approval { .. });
-        let (verb, payer, mut lines) = match &terms.purpose {
-            Purpose::Exchange(exchange) => exchange_in_words(payment, exchange)?,
-            purpose => {
-                let lines = legs(payment, purpose.legs()).map(|it| leg_in_words(&it)).collect();
-                (verb_of(purpose, payment, is_approval)?, payment.debit, lines)
-            }
-        };
-        lines.extend(terms.document.map(|it| format!("\n  for the document {it}")));
-        lines.extend(terms.fee_max.map(|it| format!("\n  and at most {it} minor units in fees")));
-        lines.extend(terms.key.map(|it| format!("\n  under the key {:032x}", it.hash)));
-        let role = if is_approval { "As an approver that a rule names: " } else { "" };
-        Ok(format!(
-            "{role}{verb} from {payer}, once, through institution {sender} before {}:{lines}\nIf you have signed \
-             another file for this, both can pay.",
-            iso(*expires)
-        ))
-    }
-}
-
-fn verb_of(purpose: &Purpose, payment: &Payment, is_approval: bool) -> Result<String> {
-    Ok(match purpose {
-        Purpose::Plain | Purpose::Split(_) => "Pay".to_owned(),
-        Purpose::Hold { duration_ms } => format!("Hold for {}", period_text(*duration_ms)),
-        Purpose::Refund(_) if payment.debit.is_user() => "Return a transfer".to_owned(),
-        Purpose::Refund(_) if is_approval => "Refund".to_owned(),
-        _ => bail!("a refund, capture or void needs no signature"),
-    })
-}
-
-/// The verb, the payer and the lines. The record is only one leg, and need not be the payer's.
-fn exchange_in_words(
-    record: &Payment,
-    terms: &ExchangeTerms,
-) -> Result<(String, AccountId, String)> {
-    let legs = terms.legs(record.id, record.reference).filter(|it| it.contains(record));
-    let Some([first, .., last]) = legs.as_deref() else {
-        bail!("the quotes in the {WHAT} do not belong to its payment");
-    };
-    let verb = if terms.refund.is_some() { "Refund by an exchange" } else { "Pay by an exchange" };
-    let lines =
-        format!("{}, a dealer, so that dealers pay{}", leg_in_words(first), leg_in_words(last));
-    Ok((verb.to_owned(), first.debit, lines))
-}
-
-fn leg_in_words(Payment { amount, asset, credit, .. }: &Payment) -> String {
-    format!("\n  {amount} minor units of asset {asset} to {credit}")
-}
-
-pub fn in_words(Signers { keys, threshold, reset_delay_ms }: &Signers) -> String {
-    let reset = match reset_delay_ms {
-        Some(delay_ms) => format!("can reset them after {}", period_text(*delay_ms)),
-        None => "cannot reset them".to_owned(),
-    };
-    let lines: Vec<_> = keys.iter().map(|key| format!("\n  {key}")).collect();
-    format!("{threshold} of these keys must sign, and the institution {reset}:{}", lines.concat())
 }
 
 fn read_terms(bytes: &[u8]) -> Result<Terms> {

@@ -93,7 +93,7 @@ pub async fn run(
         (SignersCommand::SetSigners { new, signatures, .. }, _) => {
             let order = unsigned(SignersChange::Set(new.checked()?));
             Some(match &present {
-                Some(old) => signatures.sign_order(client, order, &old.signers).await?,
+                Some(old) => signatures.sign_order(client, root, order, &old.signers).await?,
                 None => order,
             })
         }
@@ -112,7 +112,7 @@ pub async fn run(
         ) => Some(if signatures.is_given() {
             let order = unsigned(SignersChange::ObjectToReset(reset.allowed_from));
             signatures
-                .sign_order(client, order, &Signers { threshold: 1, ..signers.clone() })
+                .sign_order(client, root, order, &Signers { threshold: 1, ..signers.clone() })
                 .await?
         } else {
             unsigned(SignersChange::WithdrawReset(reset.allowed_from))

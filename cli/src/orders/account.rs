@@ -13,7 +13,7 @@ use crate::names::Name;
 #[derive(Debug, Args)]
 pub struct AccountArguments {
     /// A name, INSTITUTION/NAME, or an id.
-    account: Name,
+    pub(super) account: Name,
     /// The name is a merchant's, not a customer's.
     #[arg(long)]
     merchant: bool,

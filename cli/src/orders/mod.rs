@@ -98,7 +98,6 @@ pub async fn run(
     };
     let missing = || WrongUsage("name the legal document by --document".to_owned());
     let document = arguments.document.fingerprint()?.ok_or_else(missing)?;
-    crate::policy::require_rules(client).await?;
     let account = arguments.account.find(client).await?;
     let regulator = regulator(client, arguments.regulator, &account).await?;
     let name = OrderName { regulator: regulator.name, id: arguments.id };
@@ -108,7 +107,11 @@ pub async fn run(
     let expires = arguments.signatures.expiry_of_order()?.or(executed.map(|it| it.order.expires));
     let expires = expires.unwrap_or_else(|| wall_clock().plus_ms(millis(arguments.valid_for)));
     let order = RegulatorOrder { name, account: account.id, measure, document, expires };
-    let signed = arguments.signatures.sign_as_regulator(client, order, &regulator.signers).await?;
+    let typed = arguments.account.account.to_string();
+    let signed = arguments
+        .signatures
+        .sign_as_regulator(client, (root, &typed), order, &regulator.signers)
+        .await?;
     if let Measure::Seize { amount, .. } = measure
         && account.id.class() == AccountClass::Hf
         && client.access().covers(account.id)

@@ -12,6 +12,7 @@ fn the_example_of_the_page_works_and_lost_keys_are_reset_unless_one_objects() {
         &format!("--cluster {}", alpha.directory),
     );
     let at = shown(cluster.path().parent().unwrap());
+    forged_names_are_not_shown(&cluster, at);
     let collected = format!("--key invoice-7 --signatures {at}/invoice-7.json");
     alpha.says(&format!("pay acme supplier 120.00 {collected}"), 0, &[]);
     alpha.says(&format!("pay acme supplier 121.00 {collected}"), 1, &["is for something else"]);
@@ -41,4 +42,18 @@ fn the_example_of_the_page_works_and_lost_keys_are_reset_unless_one_objects() {
     alpha.says(&format!("pay acme supplier 80.00 --key b --sign-with {new_file}"), 0, &[]);
     alpha.says("accounts show acme", 0, &["balance 300.00 GBP"]);
     alpha.says(&reset.replace(&new, &old), 1, &["has not allowed resets"]);
+}
+
+/// The signer has only the file, and reaches no cluster.
+fn forged_names_are_not_shown(cluster: &Cluster, at: &str) {
+    let honest = std::fs::read_to_string(format!("{at}/invoice-7.json")).expect("read");
+    for (file, words) in [
+        (honest.clone(), "120.00 GBP to the merchant supplier at alpha"),
+        (honest.replace("supplier", "charity"), "120.00 GBP to the merchant tacc1"),
+        (honest.replace("GBP", "HUF"), "12000 minor units of asset 1"),
+    ] {
+        std::fs::write(format!("{at}/copy.json"), file).expect("written");
+        let sign = format!("--cluster {at}/none sign {at}/copy.json --key {at}/c.key --yes");
+        cluster.says(&sign, 0, &[words]);
+    }
 }
