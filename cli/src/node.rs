@@ -8,8 +8,9 @@ use anyhow::{Context as _, Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_host::NodeConfig;
+use tributary_reports::status::stops;
 use tributary_reports::status::values::plain;
-use tributary_reports::status::view::{ChainView, ClusterView, ProcessView, ReplicaView, State};
+use tributary_reports::status::view::{ClusterView, ProcessView, ReplicaView, State};
 use tributary_service::settings::load_from;
 use tributary_service::topology::NodeEntry;
 use tributary_service::{Address, Topology, data_dir};
@@ -28,7 +29,7 @@ pub enum NodeCommand {
     /// Move leadership away from a node of this machine, and say whether it may be stopped.
     ///
     /// The node goes on voting. It stays drained over restarts, until `node resume`. Exit code 0: it
-    /// may be stopped. 1: a chain needs it.
+    /// may be stopped. 1: a chain or a detour needs it.
     Drain {
         #[command(flatten)]
         target: Target,
@@ -169,22 +170,9 @@ impl<'a> Nodes<'a> {
         view.processes.iter().filter(|process| self.has(&process.name))
     }
 
-    /// Why a chain cannot do without these nodes. A drained node may be stopped at any moment, so it
-    /// does not count.
+    /// Why the cluster cannot do without these nodes.
     fn need(&self, view: &ClusterView) -> Option<String> {
-        let lack = |replica: &ReplicaView| match view.process(&replica.node) {
-            Some(process) if process.is_drained() => Some(format!("{} is drained", replica.node)),
-            _ => (!replica.is_ready()).then(|| format!("{} is not ready", replica.node)),
-        };
-        let of_chain = |chain: &ChainView| {
-            let own = chain.voters().find(|replica| self.has(&replica.node))?;
-            let others: Vec<_> = chain.voters().filter(|it| !self.has(&it.node)).collect();
-            let lacks: Vec<_> = others.iter().copied().filter_map(lack).collect();
-            let why = if lacks.is_empty() { "it has too few replicas" } else { &lacks.join(", ") };
-            let need = format!("chain {} would stop without {}: {why}", chain.chain, own.node);
-            (others.len() - lacks.len() < chain.quorum()).then_some(need)
-        };
-        view.chains.iter().find_map(of_chain)
+        stops::obstacle(view, &Vec::from_iter(self.found.iter().map(|(name, _)| name.as_str())))
     }
 
     /// Why the drain is not complete.

@@ -657,3 +657,23 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryChainHot",alertstate="firing"})
         eval_time: 40m
         exp_samples: []
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="well",job="tributary-history"}', values: "1x3 0 1x120"}
+      - {series: 'up{instance="ill",job="tributary-history"}', values: "1 0x120"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryBackupOrObserverDown",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{instance="ill",job="tributary-history",severity="page"}', value: 1}]
+  # Node b has missed the reports of two backups, one of which now runs daily.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_backup_age_seconds{instance="a",backup="ill",continuous="true"}', values: "5+60x9"}
+      - {series: 'tributary_backup_age_seconds{instance="a",backup="well",continuous="true"}', values: "5x9"}
+      - {series: 'tributary_backup_age_seconds{instance="b",backup="well",continuous="true"}', values: "5+60x9"}
+      - {series: 'tributary_backup_age_seconds{instance="a",backup="daily",continuous="false"}', values: "5+60x9"}
+      - {series: 'tributary_backup_age_seconds{instance="b",backup="daily",continuous="true"}', values: "900+60x9"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryBackupStopped",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{backup="ill",severity="page"}', value: 1}]

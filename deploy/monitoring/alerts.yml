@@ -186,7 +186,7 @@ groups:
           description: "`tributary status` has the reason. Stop no other machine."
       - alert: TributaryProcessRestarts
         expr: >-
-          changes(process_start_time_seconds{job=~"tributary|tributary-gateway"}[15m]) > 3
+          changes(process_start_time_seconds{job=~"tributary|tributary-gateway|tributary-history"}[15m]) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps restarting."
@@ -483,6 +483,25 @@ groups:
         annotations:
           summary: "The backup {{ $labels.instance }} is behind."
           description: "A restore would lose all that was paid since. Its log names the chain or the store that fails."
+      # The nodes report this, so it needs nothing of the backup. The newest report counts.
+      - alert: TributaryBackupStopped
+        expr: >-
+          min by (backup) (tributary_backup_age_seconds{continuous="true"})
+          <= min by (backup) (tributary_backup_age_seconds) > 60
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The continuous backup by {{ $labels.backup }} has completed no run for {{ $value | humanizeDuration }}."
+          description: "A restore would lose all that was paid since. Start it, or read its log."
+      # The average also finds a process that ends soon after each start.
+      - alert: TributaryBackupOrObserverDown
+        expr: >-
+          avg_over_time(up{job="tributary-history"}[2m]) < 0.5
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The backup or observer {{ $labels.instance }} does not answer."
+          description: "It copies and checks no blocks, and its own alerts cannot fire. Start it, or read its log."
       - alert: TributaryOldBlocksProblem
         expr: >-
           tributary_packs_problem == 1

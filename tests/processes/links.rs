@@ -83,6 +83,13 @@ fn payments_reads_and_settlement_go_around_a_cut_with_the_same_rights() {
         ["router", "relay", "shard"].iter().all(|role| status.contains(&names(role)))
     });
     pay_and_settle(&site, "4.00");
+    for gate in ["node drain charlie", "status --before-restart"] {
+        assert!(site.run(CHARLIE, gate).is_err(), "{gate}");
+    }
+    let refusal = said(&site, ALPHA, "machines remove charlie --shrink --last-router");
+    assert!(refusal.contains("only by a detour through charlie-"), "{refusal}");
+    let status = json(&site, CHARLIE, "status").to_string();
+    assert!(status.contains(r#""carries_detours":true"#), "{status}");
 
     // Alpha's reads come from a node of charlie, which may read this account.
     let carl = carl["account"].as_str().expect("an id");

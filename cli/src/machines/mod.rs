@@ -3,6 +3,7 @@
 //! The ledger has the topology ([`listing`]). A command makes a [`plan`] from it, and carries that out
 //! one validator at a time ([`moves`]). It keeps no state of its own, so it can be killed and repeated.
 
+mod batch_keys;
 pub mod listing;
 pub mod machine;
 pub mod moves;

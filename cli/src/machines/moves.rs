@@ -8,6 +8,7 @@ use tributary_client::{
     ChainId, ListedProcess, NewValidator, PeerName, PublicKey, ValidatorChange, ValidatorOrder,
 };
 use tributary_reports::progress::{active_chains, of_validators};
+use tributary_reports::status::stops;
 use tributary_reports::validators::check_plan;
 
 use super::listing::Listing;
@@ -15,6 +16,7 @@ use super::machine::machine_of;
 use super::plan::Step;
 use crate::commands::shape::orders::{order_validators, read, watch};
 use crate::exit::tell;
+use crate::status::look_at_processes;
 
 pub async fn carry_out(listing: &mut Listing<'_>, steps: &[Step]) -> Result<()> {
     let client = listing.client;
@@ -27,6 +29,7 @@ pub async fn carry_out(listing: &mut Listing<'_>, steps: &[Step]) -> Result<()> 
             to.as_ref().map(|_| number),
             Some(*validator),
         )?;
+        stops::check_can_leave(&look_at_processes(listing.root).await?, *chain, *validator)?;
         let add = match to {
             Some(node) => {
                 Some(NewValidator { number, key: key_of(listing, node, *chain, number).await? })

@@ -6,19 +6,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use tributary_client::{AdminAction, InstitutionKey, ListedProcess, ProcessKind, RegistryChange};
+use tributary_client::{ListedProcess, ProcessKind};
+use tributary_reports::status::stops;
 use tributary_reports::validators::check_plan;
 
+use super::batch_keys::Revocation;
 use super::listing::Listing;
 use super::machine::{check_known, list, machine_of, machine_of_name};
 use super::moves;
 use super::plan::{self, DryRun, Placement, Step};
 use crate::certificates::revoke;
-use crate::charter::consent::apply;
 use crate::cluster::layout::Layout;
 use crate::deploy::files::{CA_KEY, Holder, Issuer, MACHINE, Request};
 use crate::exit::tell;
 use crate::output::Format;
+use crate::status::look_at_processes;
 
 #[derive(Debug, Args)]
 pub struct RemoveOptions {
@@ -53,6 +55,10 @@ pub async fn run(
     [machine].into_iter().chain(successor).try_for_each(|name| check_known(&before, name))?;
     ensure!(successor != Some(machine), "a machine cannot replace itself");
     check_can_leave(&before, listing.root, machine, options)?;
+    let view = look_at_processes(listing.root).await?;
+    let own = before.iter().filter(|it| machine_of(it) == machine).map(|it| it.name.as_str());
+    stops::check_no_detour(&view, &own.collect::<Vec<_>>())?;
+    let revocation = Revocation::plan(&listing, &before, &view, machine).await?;
     if !dry_run {
         moves::finish_open(&mut listing).await?;
     }
@@ -63,17 +69,18 @@ pub async fn run(
     let steps = placement.vacate(machine, successor, options.shrink)?;
     check_shrinking(&listing, &steps).await?;
     if dry_run {
-        let key = batch_key(&before, machine).map(|it| format!(", and its batch key {}", it.key));
+        let keys = revocation.keys.iter().map(|it| format!(", and its batch key {}", it.key));
         tell(&format!(
             "After these steps, {machine} would leave. Its certificates would be revoked{}.",
-            key.unwrap_or_default()
+            keys.collect::<Vec<_>>().concat()
         ));
+        revocation.warn();
         return plan::show(&steps, format);
     }
     moves::carry_out(&mut listing, &steps).await?;
     let mut processes = listing.present().await?;
     revoke_certificates(&listing, &processes, machine, options).await?;
-    revoke_batch_key(&listing, &processes, machine).await?;
+    revocation.carry_out(&listing).await?;
     processes.retain(|process| machine_of(process) != machine);
     listing.commit(&processes).await?;
     tell(&format!(
@@ -148,39 +155,4 @@ async fn revoke_certificates(
         count => tell(&format!("{count} certificates of {machine} are revoked.")),
     }
     Ok(())
-}
-
-async fn revoke_batch_key(
-    listing: &Listing<'_>,
-    processes: &[ListedProcess],
-    machine: &str,
-) -> Result<()> {
-    let Some(own) = batch_key(processes, machine) else {
-        if processes.iter().any(|it| it.kind == ProcessKind::Router && machine_of(it) == machine) {
-            tell(&format!(
-                "warning: the batch key of {machine} stays valid, because it may be the last one, or that of another \
-                 router. See `institutions keys`."
-            ));
-        }
-        return Ok(());
-    };
-    let all = listing.client.institutions().await?;
-    if all.iter().any(|it| it.id == own.institution && it.keys.contains(&own.key)) {
-        let action = AdminAction::Register(RegistryChange::RevokeKey(own));
-        apply(listing.client, listing.root, action).await?;
-        tell(&format!("The batch key {} is revoked.", own.key));
-    }
-    Ok(())
-}
-
-/// The key of the machine's router, if its institution has other routers and they are known to have other keys.
-fn batch_key(processes: &[ListedProcess], machine: &str) -> Option<InstitutionKey> {
-    let routers = processes.iter().filter(|it| it.kind == ProcessKind::Router);
-    let own = routers.clone().find(|it| machine_of(it) == machine)?;
-    let (institution, key) = own.institution.zip(own.batch_key)?;
-    let others: Vec<_> =
-        routers.filter(|it| it.institution == own.institution && it.name != own.name).collect();
-    let is_unshared =
-        !others.is_empty() && others.iter().all(|it| it.batch_key.is_some_and(|it| it != key));
-    is_unshared.then_some(InstitutionKey { institution, key })
 }

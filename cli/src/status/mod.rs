@@ -14,8 +14,8 @@ use serde_json::json;
 use tributary_client::wall_clock;
 use tributary_reports::charter::words::NO_CHARTER;
 use tributary_reports::status::findings::{self, Finding, Level};
-use tributary_reports::status::forecasts;
 use tributary_reports::status::view::ClusterView;
+use tributary_reports::status::{backups, forecasts, stops};
 use tributary_service::{Topology, TopologyError};
 
 use crate::cluster::layout::Layout;
@@ -30,6 +30,9 @@ pub struct StatusArguments {
     /// Ask again for this long, until there is no error.
     #[arg(long, value_name = "TIME", value_parser = parse_timeout)]
     wait: Option<Duration>,
+    /// Also fail if the machines cannot restart one after the other, as while a link is broken.
+    #[arg(long)]
+    before_restart: bool,
 }
 
 pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -> Result<ExitCode> {
@@ -38,6 +41,12 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         let (seen, of_gateway) = tokio::join!(look_as_front_end(layout), gateway::findings(layout));
         let (view, of_front_end) = seen?;
         let mut findings = [findings::of(&view, wall_clock()), of_front_end, of_gateway].concat();
+        if arguments.before_restart
+            && let Some(why) = stops::obstacle_to_restarts(&view)
+        {
+            findings
+                .push(Finding::error("restart", format!("do not restart the machines: {why}.")));
+        }
         findings.sort_by_key(|finding| finding.level);
         let is_well = findings.iter().all(|finding| finding.level != Level::Error);
         if is_well || Instant::now() >= deadline {
@@ -48,9 +57,10 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
     let ClusterView { processes, chains, institutions, .. } = &view;
     let forecasts = forecasts::of(&view);
     let forecasts = forecasts::tightest(&forecasts);
+    let backups = backups::of(&view);
     let document = json!({
         "processes": processes, "chains": chains, "institutions": institutions, "findings": findings,
-        "forecasts": forecasts,
+        "forecasts": forecasts, "backups": backups,
     });
     print(format, &tables::processes(&view), &document)?;
     if format == Format::Table {
@@ -59,6 +69,13 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         if let Some(observers) = tables::observers(&view) {
             print_line!("")?;
             print(format, &observers, &())?;
+        }
+        print_line!(
+            "{}",
+            if backups.is_empty() { "\nbackup: the nodes know of none." } else { "" }
+        )?;
+        for (auditor, backup) in &backups {
+            print_line!("backup: {}.", backups::sentence(auditor, backup))?;
         }
         // The urgent ones are among the findings.
         let calm: Vec<_> = forecasts.iter().filter(|it| !it.forecast.is_urgent()).collect();
@@ -98,6 +115,12 @@ fn charter_note(view: &ClusterView) -> Option<&'static str> {
 /// names.
 pub async fn look(layout: &Layout) -> Result<ClusterView> {
     Ok(look_as_front_end(layout).await?.0)
+}
+
+/// Asks only the processes. A directory without a topology knows of none.
+pub async fn look_at_processes(root: &Path) -> Result<ClusterView> {
+    let topology = crate::charter::in_use::topology(root)?;
+    Ok(tributary_reports::status::look(&topology, Box::pin(async { None })).await)
 }
 
 /// Also returns what is wrong with this machine's front-end.

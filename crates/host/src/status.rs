@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
-use tributary_service::data_dir;
+use tributary_service::backups::BackupRuns;
 use tributary_service::keys::DeviceKey;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::{Disk, Memory, NodeStatus, ProcessStatus};
+use tributary_service::{data_dir, wall_clock};
 use tributary_transport::{Endpoint, FairLimit};
 
 use crate::config::NodeConfig;
@@ -18,13 +19,20 @@ use crate::topology_follower::PeerNodes;
 /// The limits that the node's peers share.
 pub type SharedLimits = Vec<(Limit, Arc<FairLimit>)>;
 
+/// What the status reads of the node's server.
+pub struct ServerState {
+    pub limits: SharedLimits,
+    pub tunnels: Arc<FairLimit>,
+    pub backups: Arc<BackupRuns>,
+}
+
 pub struct StatusSources {
     pub readiness: NodeReadiness,
     pub endpoint: Endpoint,
     pub peers: watch::Receiver<PeerNodes>,
     pub config: NodeConfig,
     pub drain: Arc<Drain>,
-    pub shared_limits: SharedLimits,
+    pub server: ServerState,
     pub devices: Vec<Arc<DeviceKey>>,
     pub packs: Option<Arc<Packs>>,
 }
@@ -54,6 +62,8 @@ impl StatusSources {
             memory: Memory::measure(),
             // The observer adds them: it has the history.
             forecasts: Vec::new(),
+            carries_detours: self.server.tunnels.fullest().0 > 0,
+            backups: self.server.backups.ages(wall_clock()),
         });
         status.devices = self.devices.iter().map(|device| device.status()).collect();
         status.limits.extend(self.limits());
@@ -62,7 +72,7 @@ impl StatusSources {
     fn limits(&self) -> Vec<LimitUse> {
         let (limits, chains) = (&self.config.limits, self.readiness.chains());
         let of_replica = limits.of_replica(chains.len());
-        let shared = self.shared_limits.iter().map(|(limit, shared)| limit.of(shared.fullest()));
+        let shared = self.server.limits.iter().map(|(limit, shared)| limit.of(shared.fullest()));
         let of_chains = chains.iter().flat_map(|(chain, published)| {
             let now = published.get().map(|it| it.status).unwrap_or_default();
             [

@@ -51,7 +51,7 @@ use crate::server::duplicates::COMPARE_THREADS;
 use crate::server::receipts::RECEIPT_THREADS;
 use crate::server::{Peers, Server};
 use crate::signatures::SignaturePool;
-use crate::status::{SharedLimits, StatusSources};
+use crate::status::{ServerState, StatusSources};
 use crate::stop::Stop;
 use crate::storage::{self, Storage};
 use crate::topology_follower::TopologyFollower;
@@ -97,12 +97,12 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         stop: Arc::clone(&stop),
     };
     let wired = starter.wire_first();
-    let (listener, shared_limits) = listen(&starter, &generations)?;
+    let (listener, server) = listen(&starter, &generations)?;
     let prepared = starter.prepare_first(wired)?;
 
     let (address, http) = (listener.local_addr()?, observer.address());
     let readiness = NodeReadiness::new(starter.chains.clone(), Arc::clone(&stop));
-    let observer = with_status(observer, &starter, &readiness, shared_limits);
+    let observer = with_status(observer, &starter, &readiness, server);
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
@@ -136,7 +136,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
 fn listen(
     node: &ReplicaStarter,
     generations: &Arc<Generations>,
-) -> Result<(Listener, SharedLimits), StartError> {
+) -> Result<(Listener, ServerState), StartError> {
     let ReplicaStarter { checked, follower, endpoint, chains, signatures, refusals, stop, .. } =
         node;
     let peers = Peers {
@@ -149,11 +149,12 @@ fn listen(
         Server::new(checked, peers, chains.clone(), signatures, refusals, Arc::clone(stop));
     let server = server.with_packs(node.storage.packs.clone());
     let shortcuts = UnixSockets::from_setting(checked.config.shortcuts);
-    let mut limits = server.limits();
+    let (mut limits, backups) = (server.limits(), Arc::clone(&server.backups));
     let listener =
         Listener::bind(checked.node.address, &checked.credentials, shortcuts, Arc::new(server))?;
     limits.push((Limit::CONNECTIONS, Arc::clone(listener.connections())));
-    Ok((listener, limits))
+    let tunnels = Arc::clone(listener.tunnels());
+    Ok((listener, ServerState { limits, tunnels, backups }))
 }
 
 async fn observer(checked: &Checked) -> Result<Observer, StartError> {
@@ -165,7 +166,7 @@ fn with_status(
     observer: Observer,
     node: &ReplicaStarter,
     readiness: &NodeReadiness,
-    shared_limits: SharedLimits,
+    server: ServerState,
 ) -> Observer {
     let checked = &node.checked;
     let sources = StatusSources {
@@ -174,7 +175,7 @@ fn with_status(
         peers: node.follower.peers(),
         drain: Arc::clone(&node.drain),
         config: checked.config.clone(),
-        shared_limits,
+        server,
         devices: checked.keys.devices(),
         packs: node.storage.packs.clone(),
     };

@@ -1,16 +1,19 @@
 //! Every process and chain of a cluster, and what is wrong with them.
 //!
 //! `ask` asks all processes at once. [`view`] puts their answers together, and [`findings`] says
-//! what is wrong. [`forecasts`] says how long memory, disks and limits last.
+//! what is wrong. [`forecasts`] says how long memory, disks and limits last, and [`stops`] which
+//! nodes the cluster can spare.
 
 mod ask;
 mod ask_router;
+pub mod backups;
 pub mod clearing;
 pub mod engine;
 pub mod findings;
 pub mod forecasts;
 pub mod gateway;
 mod process;
+pub mod stops;
 pub mod values;
 pub mod view;
 

@@ -12,6 +12,7 @@
 //! data_dir/log/generation     a number that grows while the node runs; old data have a lower one
 //! data_dir/log/outdated       exists if a peer has seen a higher number; names that peer
 //! data_dir/peers              the generations of the other nodes
+//! data_dir/backups.json       when each backup last completed a run
 //! data_dir/cluster            hash of the genesis, once it is confirmed
 //! data_dir/drained            exists from `tributary node drain` until `node resume`
 //! data_dir/evidence/N.json    double signatures on chain N, if there are any

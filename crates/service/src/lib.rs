@@ -11,6 +11,7 @@
 
 pub mod address;
 pub mod args;
+pub mod backups;
 mod causes;
 mod clock;
 pub mod data_dir;

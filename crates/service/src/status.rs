@@ -143,6 +143,19 @@ pub struct NodeStatus {
     pub memory: Option<Memory>,
     /// How long its memory, its disks and the limits of its chains last.
     pub forecasts: Vec<Forecast>,
+    /// Whether another process reaches a node through this one.
+    pub carries_detours: bool,
+    /// By the name of the backup's auditor.
+    pub backups: BTreeMap<String, BackupStatus>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupStatus {
+    /// The time since its last complete run ended.
+    pub age_ms: u64,
+    /// Whether its last runs followed each other within seconds.
+    pub is_continuous: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -206,6 +219,8 @@ pub struct LedgerReport {
     pub recoveries: Vec<String>,
     /// The members that can neither pay nor be paid.
     pub suspended: Vec<String>,
+    /// The members that have left the charter, with their names.
+    pub departed: Vec<(InstitutionId, String)>,
     /// Of a limit for each institution or other chain, only the fullest ones.
     pub limits: Vec<LimitUse>,
 }

@@ -101,6 +101,12 @@ impl Page<'_> {
             let offset = if offset_ms < 0 { -offset } else { offset };
             self.one("tributary_clock_offset_seconds", help, offset);
         }
+        let ages = node.backups.iter().map(|(auditor, it)| {
+            let labels = [label("backup", auditor), label("continuous", it.is_continuous)];
+            (labels.join(","), seconds(it.age_ms))
+        });
+        let help = "Time since the backup last told this node of a complete run.";
+        self.many("tributary_backup_age_seconds", help, ages);
         let peers = node.peers.iter().map(|(name, is_up)| (label("peer", name), u8::from(*is_up)));
         self.many("tributary_peer_connected", "1 if this node is connected to that one.", peers);
         let voters = node.replicas.iter().filter(|(_, replica)| replica.votes);

@@ -107,6 +107,7 @@ pub struct Listener {
     stats: Arc<TransportStats>,
     trust: Trust,
     connections: Arc<FairLimit>,
+    tunnels: Arc<FairLimit>,
 }
 
 /// Replaces the credentials of a listener.
@@ -180,6 +181,7 @@ impl Listener {
         let writers = Arc::new(Semaphore::new(WRITERS_MAX));
         let (closing, is_closing) = watch::channel(false);
         let connections = FairLimit::new(CONNECTIONS_MAX);
+        let tunnels = FairLimit::new(TUNNELS_MAX);
         let service = Arc::new(Service {
             handler,
             stats: Arc::clone(&stats),
@@ -187,7 +189,7 @@ impl Listener {
             trust: credentials.trust().clone(),
             connections: Arc::clone(&connections),
             members: FairLimit::new(CONNECTIONS_MAX),
-            tunnels: FairLimit::new(TUNNELS_MAX),
+            tunnels: Arc::clone(&tunnels),
             handshakes: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
             acceptor: Arc::default(),
             closing: is_closing,
@@ -200,6 +202,7 @@ impl Listener {
             writers,
             stats,
             connections,
+            tunnels,
             trust: credentials.trust().clone(),
         })
     }
@@ -222,6 +225,12 @@ impl Listener {
     #[must_use]
     pub const fn connections(&self) -> &Arc<FairLimit> {
         &self.connections
+    }
+
+    /// Counts the open tunnels, through which peers reach other nodes.
+    #[must_use]
+    pub const fn tunnels(&self) -> &Arc<FairLimit> {
+        &self.tunnels
     }
 
     /// Uses other credentials for handshakes from now on.

@@ -21,7 +21,7 @@ spec:
       {{- include "tributary.pod" . | nindent 6 }}
       containers:
         - name: status
-          command: [tributary, status, --wait, {{ .Values.upgradeWaitSeconds }}s]
+          command: [tributary, status, --before-restart, --wait, {{ .Values.upgradeWaitSeconds }}s]
           {{- include "tributary.container" (list . "commands") | nindent 10 }}
       volumes:
         - {name: data, emptyDir: {}}

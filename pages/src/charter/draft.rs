@@ -9,6 +9,7 @@ use tributary_client::{
     RulesError, SetRules, TermLimits, ValidatorChange, ValidatorOrder,
 };
 use tributary_reports::currencies::{self, DECIMALS_MAX};
+use tributary_reports::status::stops;
 use tributary_reports::times::{parse_key_period, parse_period};
 use tributary_reports::validators::{DECLARE_BFT, check_plan, plan, plan_switch};
 use tributary_types::millis;
@@ -147,6 +148,10 @@ async fn validators(visit: &Visit) -> Outcome<Draft> {
     let joining = add.map(|it| it.number);
     let engine = visit.client.admin().engine(chain).await?;
     check_plan(&engine, &now, joining, remove).map_err(failure)?;
+    if let Some(leaving) = remove {
+        let sample = visit.site.watch.sample().await;
+        stops::check_can_leave(&sample.view, chain, leaving).map_err(failure)?;
+    }
     let order = ValidatorOrder::Change(ValidatorChange { add, remove });
     Ok(Draft {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
@@ -166,11 +171,21 @@ async fn engine(visit: &Visit) -> Outcome<Draft> {
     let effect = plan_switch(&client, &now, rules.value.version).await.map_err(failure)?;
     let routers =
         "First upgrade every member's routers, and give them the topology with all validators.";
+    let mut warnings = vec![effect, routers.to_owned()];
+    let sample = visit.site.watch.sample().await;
+    if sample.topology.nodes.is_empty() {
+        warnings.push(format!("Also, {DECLARE_BFT} The command of this proposal sees to that."));
+    } else if !sample.topology.uses_bft {
+        return Err(Failure::wrong(format!(
+            "A cluster's first switch also changes its topology, which a page cannot do. Run \
+             `tributary propose -- chain engine {chain} bft`."
+        )));
+    }
     let order = ValidatorOrder::Engine(EngineKind::Bft);
     Ok(Draft {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
         command: format!("chain engine {chain} bft"),
-        warnings: vec![effect, routers.to_owned(), format!("Also, {DECLARE_BFT}")],
+        warnings,
     })
 }
 

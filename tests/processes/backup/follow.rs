@@ -207,8 +207,8 @@ fn a_directory_follows_new_chains_and_validators_and_an_idle_cluster_writes_noth
     let vault = Vault::new(&cluster);
     let follower = Follower::start(&cluster, &vault, "backup", "--checkpoint-every 1s");
     cluster.open_market();
-    for line in ["create", "create --follow"] {
-        cluster.says(&vault.line(line, "backup"), 1, &["another backup is being written"]);
+    for (line, level) in [("create", "error: "), ("create --follow", "ERROR backup: ")] {
+        cluster.says(&vault.line(line, "backup"), 1, &[level, "another backup is being written"]);
     }
     cluster.says("chain add --take-share", 0, &[]);
     give_topology(&cluster, &vault);
@@ -228,6 +228,7 @@ fn a_directory_follows_new_chains_and_validators_and_an_idle_cluster_writes_noth
     fs::rename(vault.path("manifest"), vault.path("backup/manifest")).expect("moved");
     follower.catch_up();
     follower.stop();
+    cluster.says("status --wait 60", 0, &["backup: the last backup by"]);
 
     let verified = ["Chain 4 began at its checkpoint", "is valid"];
     cluster.says(&vault.line("verify --from-checkpoints", "backup"), 0, &verified);

@@ -29,7 +29,7 @@ fn set_up(site: &Site) -> [Machine<'_>; 3] {
 #[test]
 fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     let site = Site::new();
-    let ([mut alpha, mut bravo, _charlie], mut delta) = (set_up(&site), site.machine("delta"));
+    let ([mut alpha, mut bravo, mut charlie], mut delta) = (set_up(&site), site.machine("delta"));
     alpha.says("tributary institutions list", 0, "shop 1 true 3");
     delta.says("tributary deploy init delta --address 10.20.4.10 --join", 0, "");
     alpha.says(
@@ -85,6 +85,11 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     damage_the_topology(&mut bravo);
     alpha.says("tributary status --wait 60", 0, "");
     lose_only_the_log(&mut delta, &first_proof);
+    alpha.says("tributary status --wait 60", 0, "");
+    // Only the genesis tells the key of a first machine that is dead.
+    charlie.stop();
+    alpha.says("tributary machines remove charlie --shrink", 0, "The batch key");
+    alpha.says("tributary institutions list", 0, "shop 1 true 2");
     alpha.says("tributary status --wait 60", 0, "");
     alpha.says("tributary pay issuer ann 1.00", 0, "committed");
     alpha.says("tributary books", 0, "");

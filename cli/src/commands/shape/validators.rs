@@ -11,6 +11,7 @@ use tributary_client::{
 };
 
 use tributary_reports::progress::{active_chains, heights, of_validators};
+use tributary_reports::status::stops;
 use tributary_reports::validators::{check_plan, plan};
 use tributary_service::topology::ReplicaPlace;
 
@@ -22,6 +23,7 @@ use crate::exit::tell;
 use crate::machines::listing::{Listing, tidy_topology};
 use crate::machines::moves;
 use crate::output::{Format, Rows, cells, print};
+use crate::status::look_at_processes;
 
 #[derive(Debug, Subcommand)]
 pub enum ValidatorCommand {
@@ -119,6 +121,9 @@ pub async fn run(
     let number = new.as_ref().map(|new| new.number(&now, leaving)).transpose()?.flatten();
     let engine = client.admin().engine(chain).await?;
     check_plan(&engine, &now, number, leaving)?;
+    if let Some(leaving) = leaving.filter(|it| now.change.is_none() && now.is_member(*it)) {
+        stops::check_can_leave(&look_at_processes(root).await?, chain, leaving)?;
+    }
     if new.is_some() && number.is_none() && now.change.is_none() {
         tell(
             "That validator has left already, so this command adds none. `validator add` adds one.",

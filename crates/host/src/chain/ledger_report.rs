@@ -57,6 +57,7 @@ impl LedgerReporter {
                 .iter()
                 .filter_map(|it| Some(charter.member(*it)?.name.to_string()))
         });
+        let departed = ledger.charter().into_iter().flat_map(|it| &it.inactive.departed);
         let report = LedgerReport {
             trust_list: ledger
                 .charter()
@@ -67,6 +68,7 @@ impl LedgerReporter {
             open_proposals: open.len(),
             recoveries: recoveries.collect::<BTreeSet<_>>().into_iter().collect(),
             suspended: suspended.collect(),
+            departed: departed.map(|it| (it.institution, it.name.to_string())).collect(),
             lacks_terms: rules.limits.is_none(),
             rules_in_use: is_in_use.then_some(rules.version),
             validators: ledger.validators().numbers.clone(),

@@ -28,6 +28,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 use tributary_decisions::rights::Reader;
 use tributary_replica::PeerMessage;
+use tributary_service::backups::BackupRuns;
 use tributary_service::limits::Limit;
 use tributary_service::topology::ReplicaPlace;
 use tributary_service::{Topology, wall_clock};
@@ -82,6 +83,7 @@ pub struct Server {
     endpoint: Endpoint,
     stop: Arc<Stop>,
     packs: Option<Arc<Packs>>,
+    pub backups: Arc<BackupRuns>,
 }
 
 /// What decides whether another node is heard.
@@ -130,6 +132,7 @@ impl Server {
             endpoint,
             stop,
             packs: None,
+            backups: Arc::new(BackupRuns::load(&checked.config.data_dir)),
         }
     }
 
@@ -209,7 +212,8 @@ impl Server {
             }
             NodeRequest::Blocks { chain, from, to } => self.blocks(caller, chain, from, to).await,
             NodeRequest::BackedUp { chain, height, header } => {
-                self.backed_up(caller, chain, height, header).await
+                let reply = self.backed_up(caller, chain, height, header).await;
+                reply.inspect(|_| self.record_backup(caller))
             }
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }

@@ -84,6 +84,13 @@ impl Server {
         Ok(NodeReply::BackedUp)
     }
 
+    pub(super) fn record_backup(&self, auditor: &Identity) {
+        if self.backups.record(&auditor.name, tributary_service::wall_clock()) {
+            let backups = Arc::clone(&self.backups);
+            tokio::task::spawn_blocking(move || backups.save());
+        }
+    }
+
     pub(super) async fn sealed(
         &self,
         caller: &Arc<Identity>,

@@ -71,7 +71,8 @@ impl Finding {
 /// Errors come first.
 pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     let mut findings: Vec<_> = view.chains.iter().filter_map(of_chain).collect();
-    for process in &view.processes {
+    findings.extend(view.processes.iter().filter_map(|it| of_former_member(view, it)));
+    for process in view.active_processes() {
         findings.extend(of_state(view, process));
         findings.extend(of_machine(process, now));
         findings.extend(of_devices(process));
@@ -79,12 +80,13 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     }
     findings.extend(view.chains.iter().flat_map(engines::of));
     findings.extend(links::of(view));
+    findings.extend(super::backups::findings(view));
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));
     findings.extend(topology::of(view));
     findings.extend_from_slice(&view.clearing);
     findings.extend(of_forecasts(view));
-    let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();
+    let versions: BTreeSet<_> = view.active_processes().filter_map(version).collect();
     if versions.len() > 1 {
         let versions = Vec::from_iter(versions).join(", ");
         findings.push(Finding::warning(
@@ -114,6 +116,26 @@ fn of_chain(view: &ChainView) -> Option<Finding> {
     };
     let text = format!("chain {chain} does not commit. {next}");
     Some(Finding::error(format!("commits {chain}"), text).with_command("tributary status"))
+}
+
+/// Its certificate has lapsed, so no start, key or repair of the network helps it.
+fn of_former_member(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
+    let (name, member) = (&process.name, process.former_member.as_ref()?);
+    let (subject, left) = (
+        format!("state {name}"),
+        format!("{name} belongs to {member}, which has left the consortium."),
+    );
+    let seat = view.chains.iter().find_map(|chain| {
+        Some((chain.chain, chain.voters().find(|it| it.node == *name)?.validator))
+    });
+    let Some((chain, validator)) = seat else {
+        let advice = "Switch it off, and take it out of the topology: by `tributary machines remove`, \
+                      or in the topology.toml of a local cluster.";
+        return Some(Finding::warning(subject, format!("{left} {advice}")));
+    };
+    let command = format!("tributary propose -- validator replace {validator} --chain {chain}");
+    let text = format!("{left} It cannot vote any more: run `{command}`.");
+    Some(Finding::error(subject, text).with_command(command))
 }
 
 fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
@@ -221,7 +243,9 @@ fn of_forecasts(view: &ClusterView) -> Vec<Finding> {
 
 /// Two nodes run, and one does not reach the other.
 fn of_connections(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
-    let runs = |name| view.process(name).is_some_and(|peer| peer.state != State::NoAnswer);
+    let runs = |name: &str| {
+        view.active_processes().any(|it| it.name == name && it.state != State::NoAnswer)
+    };
     let peers = process.node()?.peers.iter();
     let cut = peers.filter(|(peer, is_connected)| !**is_connected && runs(peer));
     let cut: Vec<_> = cut.map(|(peer, _)| peer.as_str()).collect();

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 use tributary_client::{
-    ChainId, ChainOverview, InstitutionId, PublicKey, commonest, highest_witnessed,
+    ChainId, ChainOverview, InstitutionId, PublicKey, TrustList, commonest, highest_witnessed,
 };
 use tributary_service::Topology;
 use tributary_service::status::{
@@ -37,6 +37,8 @@ pub struct InstitutionView {
     /// `None` if it is not registered.
     pub name: Option<String>,
     pub keys: Vec<PublicKey>,
+    /// Whether the charter's members have removed it.
+    pub has_left: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -59,6 +61,9 @@ pub struct ProcessView {
     /// How far its clock is ahead of the median of all processes.
     pub clock_offset_ms: Option<i64>,
     pub status: Option<ProcessStatus>,
+    /// The name of its owner, if that has left the charter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_member: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -111,11 +116,43 @@ impl ClusterView {
                 process.state = State::Hidden;
             }
         }
-        Self { processes, chains, institutions, clearing: answers.router.clearing }
+        let mut view = Self { processes, chains, institutions, clearing: answers.router.clearing };
+        view.mark_former_members(topology, answers.router.owners.as_ref());
+        view
+    }
+
+    /// The nodes tell who has left, because a former member's router gets no answers.
+    fn mark_former_members(&mut self, topology: &Topology, owners: Option<&TrustList>) {
+        let ledgers = self.chains.iter().filter_map(|chain| chain.ledger.as_ref());
+        // Where the charter could be read, one node's word does not count against it.
+        let charter = owners.filter(|it| it.serial > 0);
+        let departed = ledgers.flat_map(|ledger| &ledger.departed);
+        for (id, member) in
+            departed.filter(|it| charter.is_none_or(|all| all.member(it.0).is_none()))
+        {
+            self.institutions.iter_mut().for_each(|it| it.has_left |= it.id == *id);
+            for ProcessView { name, former_member, .. } in &mut self.processes {
+                let is_own = match topology.router(name) {
+                    Some(router) => router.institution == *id,
+                    None => {
+                        name.starts_with(&format!("{member}-"))
+                            && charter.is_none_or(|it| it.owner_of(name).is_none())
+                    }
+                };
+                if is_own {
+                    *former_member = Some(member.clone());
+                }
+            }
+        }
     }
 
     pub fn process(&self, name: &str) -> Option<&ProcessView> {
         self.processes.iter().find(|process| process.name == name)
+    }
+
+    /// All processes but those of members that have left.
+    pub fn active_processes(&self) -> impl Iterator<Item = &ProcessView> {
+        self.processes.iter().filter(|process| process.former_member.is_none())
     }
 
     pub fn has_bft(&self) -> bool {
@@ -136,7 +173,7 @@ impl InstitutionView {
         let view = |id| {
             let entry = registered.iter().find(|entry| entry.id == id);
             let keys = entry.map(|it| it.keys.clone()).unwrap_or_default();
-            Self { id, name: entry.map(|it| it.name.to_string()), keys }
+            Self { id, name: entry.map(|it| it.name.to_string()), keys, has_left: false }
         };
         ids.collect::<BTreeSet<_>>().into_iter().map(view).collect()
     }
@@ -156,7 +193,16 @@ impl ProcessView {
             Answer::Silence(reason) => (State::NoAnswer, vec![reason], None, None),
         };
         let Process { name, role, http, .. } = process;
-        Self { name, role: role.name(), http, state, reasons, clock_offset_ms, status }
+        Self {
+            name,
+            role: role.name(),
+            http,
+            state,
+            reasons,
+            clock_offset_ms,
+            status,
+            former_member: None,
+        }
     }
 
     /// A router takes a second to notice that its key is revoked.

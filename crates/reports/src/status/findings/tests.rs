@@ -6,13 +6,13 @@ use tributary_client::{
 use tributary_service::Topology;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::{
-    LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
+    BackupStatus, LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
 };
 
 use super::*;
 use crate::status::ask::{Answer, Answers};
 use crate::status::ask_router::RouterAnswers;
-use crate::status::processes;
+use crate::status::{processes, stops};
 
 /// Nodes a, b and c have chain 1, which a leads. `change` makes b ill. This machine's clock is
 /// an hour late.
@@ -310,4 +310,58 @@ fn an_institution_with_more_seats_than_the_chain_bears_is_a_warning() {
             .contains("x runs 2 of the 5 validators of chain 1, which bears 1 down or")
     );
     assert!(with(&five[..3], None).contains("So x alone can stop it."));
+}
+
+#[test]
+fn no_gate_approves_the_stop_of_a_node_that_connects_the_others() {
+    let with = |change: fn(&mut ProcessStatus)| {
+        view_of(&["a", "b", "c"], None, RouterAnswers::default(), |it, _| change(it))
+    };
+    let needed = |view: &ClusterView| {
+        let needed =
+            ["a", "b", "c"].into_iter().filter(|it| stops::obstacle(view, &[*it]).is_some());
+        let needed: String = needed.collect();
+        assert_eq!(stops::obstacle_to_restarts(view).is_none(), needed.is_empty());
+        needed
+    };
+    assert_eq!(needed(&with(|_| {})), "");
+    assert_eq!(needed(&with(|it| node(it).drained = true)), "ac");
+    assert_eq!(needed(&with(|it| node(it).peers = [("c".into(), false)].into())), "a");
+    let detour = with(|it| it.detours = [("c".into(), "a".into())].into());
+    assert_eq!(needed(&detour), "a");
+    assert_eq!(["a", "c"].map(|it| stops::check_no_detour(&detour, &[it]).is_ok()), [false, true]);
+    let mut hidden = with(|it| node(it).carries_detours = true);
+    (hidden.processes[0].state, hidden.processes[0].status) = (State::Hidden, None);
+    assert_eq!(needed(&hidden), "b");
+}
+
+#[test]
+fn an_overdue_backup_is_a_warning() {
+    let with = |minutes: u64, is_continuous| {
+        let backup = BackupStatus { age_ms: minutes * 60_000, is_continuous };
+        findings(|it, _| node(it).backups = [("vault".into(), backup)].into()).concat()
+    };
+    assert_eq!([with(1, true), with(24 * 60, false)], ["", ""]);
+    assert!(with(2, true).starts_with("warning: the last backup by \"vault\" ended 2 minutes ago"));
+    assert!(with(27 * 60, false).ends_with("Run `tributary backup create`."));
+}
+
+#[test]
+fn a_member_that_has_left_needs_neither_a_key_nor_a_connection() {
+    let id = InstitutionId::new(4);
+    let with = |validators: &[u16]| {
+        let (name, keys) = ("x".parse().unwrap(), Vec::new());
+        let institutions = Some(vec![InstitutionEntry { id, name, operator: false, keys }]);
+        let (validators, departed) = (validators.to_vec(), vec![(id, "x".to_owned())]);
+        let ledgers =
+            [(ChainId::new(1), LedgerReport { validators, departed, ..ledger(&[]) })].into();
+        let router = RouterAnswers { own: Some(id), institutions, ledgers, ..Default::default() };
+        texts(&view_of(&["a", "b", "c", "x-1"], None, router, |it, _| {
+            node(it).peers = [("x-1".into(), false)].into();
+        }))
+    };
+    let [idle] = &with(&[0, 1, 2])[..] else { panic!("one finding") };
+    assert!(idle.starts_with("warning: x-1 belongs to x, which has left"), "{idle}");
+    let [voter] = &with(&[0, 1, 2, 3])[..] else { panic!("one finding") };
+    assert!(voter.starts_with("error: ") && voter.contains("validator replace 3 --chain 1"));
 }

@@ -4,7 +4,7 @@ use super::Finding;
 use crate::status::view::{ClusterView, State};
 
 pub fn of(view: &ClusterView) -> Vec<Finding> {
-    let nodes = view.processes.iter().filter_map(|it| it.status.as_ref());
+    let nodes = view.active_processes().filter_map(|it| it.status.as_ref());
     let newest = nodes.filter(|it| it.node.is_some()).max_by_key(|it| it.trust_serial);
     let Some(newest) = newest else { return Vec::new() };
     let shared = newest.shared_cas.iter().map(|names| {
@@ -15,7 +15,7 @@ pub fn of(view: &ClusterView) -> Vec<Finding> {
         );
         Finding::warning(format!("shared CA {names}"), text).with_command("tributary charter trust")
     });
-    let ready = view.processes.iter().filter(|it| it.state == State::Ready);
+    let ready = view.active_processes().filter(|it| it.state == State::Ready);
     let told = view.chains.iter().filter(|it| !it.ledger_is_from_router);
     let ledgers: Vec<_> = told.filter_map(|it| it.ledger.as_ref()).collect();
     let lacks_charter =
@@ -40,7 +40,7 @@ pub fn of(view: &ClusterView) -> Vec<Finding> {
 fn anchors(view: &ClusterView, present: &str) -> impl Iterator<Item = Finding> {
     let names = |has_one: bool| {
         let differs = |anchor: Option<&str>| anchor.is_some() == has_one && anchor != Some(present);
-        let all = view.processes.iter();
+        let all = view.active_processes();
         let found =
             all.filter(|it| it.status.as_ref().is_some_and(|it| differs(it.anchor.as_deref())));
         let names: Vec<_> = found.map(|it| it.name.as_str()).collect();
