@@ -1,6 +1,7 @@
-//! A store in an S3-compatible bucket. The server must support conditional writes (`If-None-Match`).
+//! A store in an S3-compatible bucket.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{env, fmt, fs};
@@ -28,6 +29,8 @@ const READ_WAIT: Duration = Duration::from_secs(10);
 const RETRIES_MAX: usize = 2;
 const RETRY_WAIT: Duration = Duration::from_secs(5);
 const DEFAULT_REGION: &str = "us-east-1";
+/// The object that tests conditional writes. It stays, because some writers have no right to delete.
+const PROBE: &str = ".conditional-write-probe";
 
 /// What a client needs to reach a bucket. It has no `Debug`, because of the secret.
 #[derive(Clone, Deserialize)]
@@ -41,6 +44,7 @@ pub struct Credentials {
 pub(crate) struct Bucket {
     client: Arc<AmazonS3>,
     prefix: String,
+    has_passed_probe: AtomicBool,
     /// `None` only while it is dropped.
     runtime: Option<Runtime>,
 }
@@ -117,7 +121,8 @@ impl Bucket {
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
         let runtime = runtime.worker_threads(1).thread_name("bucket").enable_all().build();
         let runtime = Some(runtime.map_err(|error| error.to_string())?);
-        Ok(Self { client, prefix: location.prefix.clone(), runtime })
+        let has_passed_probe = AtomicBool::new(false);
+        Ok(Self { client, prefix: location.prefix.clone(), has_passed_probe, runtime })
     }
 
     /// Runs a request on the bucket's own thread, so it works inside and outside of a runtime.
@@ -174,13 +179,28 @@ impl Backend for Bucket {
         })
     }
 
+    fn has_conditional_writes(&self) -> Result<bool, String> {
+        // The contents differ, because a server may take an equal write for a retry.
+        let is_created = || self.put_new(PROBE, rand::random::<u128>().to_string().into());
+        if !self.has_passed_probe.load(Ordering::Relaxed) {
+            let was_absent = is_created()?;
+            if was_absent && is_created()? {
+                return Ok(false);
+            }
+            self.has_passed_probe.store(true, Ordering::Relaxed);
+        }
+        Ok(true)
+    }
+
     fn list(&self, folder: &str) -> Result<Vec<Listed>, String> {
         let skipped = if self.prefix.is_empty() { 0 } else { self.prefix.len() + 1 };
         self.run(folder, |client, path| async move {
             let (mut objects, mut found) = (client.list(Some(&path)), Vec::new());
             while let Some(object) = soon(objects.try_next()).await?.map_err(|it| reason(&it))? {
                 let name = object.location.as_ref().get(skipped..).unwrap_or_default().to_owned();
-                found.push(Listed { name, bytes: object.size });
+                if object.location.filename() != Some(PROBE) {
+                    found.push(Listed { name, bytes: object.size });
+                }
             }
             Ok(found)
         })

@@ -6,6 +6,7 @@
 //! - A store that cannot be reached gives an error, never "there is no such object". But a directory
 //!   whose file system is not mounted looks empty. So a caller that knows of an object must take its
 //!   absence for a fault.
+//! - [`ObjectStore::put_new`] never replaces an object: a bucket is probed before the first such write.
 //! - A bucket is contacted only with credentials that the operator has given.
 //!
 //! Every call blocks. In an async task, use `spawn_blocking`.
@@ -58,6 +59,10 @@ trait Backend: std::fmt::Debug + Send + Sync {
     fn size(&self, name: &str) -> Result<Option<u64>, String>;
     fn put(&self, name: &str, content: Bytes) -> Result<(), String>;
     fn put_new(&self, name: &str, content: Bytes) -> Result<bool, String>;
+    /// Whether `put_new` leaves an existing object as it is. In a directory, the kernel sees to that.
+    fn has_conditional_writes(&self) -> Result<bool, String> {
+        Ok(true)
+    }
     fn list(&self, folder: &str) -> Result<Vec<Listed>, String>;
     fn delete(&self, name: &str) -> Result<(), String>;
 }
@@ -126,7 +131,32 @@ impl ObjectStore {
     /// # Errors
     /// [`ObjectError`].
     pub fn put_new(&self, name: &str, content: impl Into<Bytes>) -> Result<bool, ObjectError> {
+        self.require_conditional_writes()?;
         self.on(name, |backend| backend.put_new(name, content.into()))
+    }
+
+    /// Probes a bucket by writing a hidden object, until one probe has passed.
+    ///
+    /// # Errors
+    /// [`ObjectError`] if that write fails.
+    pub fn has_conditional_writes(&self) -> Result<bool, ObjectError> {
+        self.backend.has_conditional_writes().map_err(|reason| {
+            self.error("", format!("a test of conditional writes (If-None-Match) failed: {reason}"))
+        })
+    }
+
+    /// A writer that relies on [`ObjectStore::put_new`] calls this before it changes anything.
+    ///
+    /// # Errors
+    /// [`ObjectError`], also if the store has no conditional writes.
+    pub fn require_conditional_writes(&self) -> Result<(), ObjectError> {
+        if self.has_conditional_writes()? {
+            return Ok(());
+        }
+        let reason = "the server ignores conditional writes (If-None-Match), so writers could replace \
+                      each other's files. No data was written. Use a server that supports them, or a \
+                      directory";
+        Err(self.error("", reason.to_owned()))
     }
 
     /// All objects in a folder and below it, ascending by name. The empty folder is the whole store.

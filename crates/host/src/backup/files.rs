@@ -67,8 +67,12 @@ impl Backup {
     }
 
     /// Creates the directory. Others cannot add blocks to it until the file is dropped. A bucket has
-    /// no lock.
+    /// no lock, so it is refused if it ignores conditional writes.
     pub(super) fn lock(&self) -> Result<Option<File>, BackupError> {
+        // A follower outlasts a bucket that is down. Its first write then repeats the probe.
+        if self.store.has_conditional_writes() == Ok(false) {
+            self.store.require_conditional_writes()?;
+        }
         let Location::Directory(directory) = self.store.location() else { return Ok(None) };
         fs::create_dir_all(directory).map_err(at(directory))?;
         let path = directory.join(LOCK);
@@ -114,6 +118,7 @@ impl Backup {
 
     /// The file is durable on return. After a crash it has its old or its new content.
     pub(super) fn write(&self, name: &str, content: &[u8]) -> Result<(), BackupError> {
+        self.store.require_conditional_writes()?;
         Ok(self.store.put(name, self.sealed(name, content))?)
     }
 

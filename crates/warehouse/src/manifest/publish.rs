@@ -56,6 +56,7 @@ impl Publisher {
             let (expected, found) = (scope.to_string(), state.last.scope.to_string());
             return Err(WarehouseError::OtherScope { expected, found });
         }
+        store.require_conditional_writes()?;
         let publisher = Self { store, state, staged: Vec::new() };
         publisher.finish()?;
         Ok(publisher)
