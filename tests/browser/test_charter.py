@@ -228,3 +228,14 @@ class Members(unittest.TestCase):
             says(page, "It is carried out.")
             limits = [it["limits"]["holds_max"] for it in alpha.json("rules", "show")]
             self.assertEqual(limits, [77] * 3)
+
+    def test_7_a_needed_member_stays_and_another_approves_its_own_removal(self) -> None:
+        remove = ["propose", "--", "charter", "remove", "--successor=charlie"]
+        harmful = charlie.json(*remove, "alpha", "--despite-dependencies")["id"]
+        with voting(bravo, f"{PROPOSALS}/{harmful}") as page:
+            says(page, "alpha runs every relay")
+            self.refused(page.request.get(f"{page.url}/approve"), 409, "alpha runs every relay")
+            page.goto(f"{PROPOSALS}/{charlie.json(*remove, 'bravo')['id']}/approve")
+            page.get_by_label("Your API key").fill(bravo.voting_key)
+            page.get_by_role("button", name="Sign the").click()
+            says(page, "Your institution has left")

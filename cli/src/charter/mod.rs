@@ -18,12 +18,12 @@ use tributary_client::{
     AccountName, ActionClass, Charter, CharterChange, Client, Departure, InstitutionId,
     InstitutionKey, Member, MemberKeys, PublicKey, Requirements,
 };
-use tributary_reports::charter::words;
+use tributary_reports::charter::{ballots, words};
 use tributary_transport::trust::Anchor;
 use tributary_types::millis;
 
 use self::consent::GoverningKey;
-use self::voting::ProposalTerms;
+use self::voting::{Dependencies, ProposalTerms};
 use crate::commands::registry::Institutions;
 use crate::deploy::files::write_json;
 use crate::exit::tell;
@@ -122,6 +122,8 @@ pub enum ChangeCommand {
         /// The member that pays out and closes its accounts. It must approve.
         #[arg(long, value_name = "NAME")]
         successor: AccountName,
+        #[command(flatten)]
+        dependencies: Dependencies,
     },
 }
 
@@ -191,15 +193,26 @@ pub async fn run(
         CharterCommand::Trust(command) => trust::run(client, root, command, format).await,
         CharterCommand::Change(command) => {
             let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
-            let change = command.change(client, &view.charter.context(words::NO_CHARTER)?).await?;
+            let change =
+                command.change(client, root, &view.charter.context(words::NO_CHARTER)?).await?;
+            let is_leaving = matches!(change, CharterChange::Remove(it) if it.institution == client.institution());
             consent::apply(client, root, change.into()).await?;
+            if is_leaving {
+                tell(ballots::HAS_LEFT);
+                return Ok(());
+            }
             show::charter(client, format).await
         }
     }
 }
 
 impl ChangeCommand {
-    async fn change(self, client: &Client, charter: &Charter) -> Result<CharterChange> {
+    async fn change(
+        self,
+        client: &Client,
+        root: &Path,
+        charter: &Charter,
+    ) -> Result<CharterChange> {
         Ok(match self {
             Self::Amend { requirements } => {
                 let new = changed(&charter.requirements, &requirements);
@@ -224,7 +237,7 @@ impl ChangeCommand {
                 CharterChange::Suspend(id)
             }
             Self::Reinstate { name } => CharterChange::Reinstate(member(charter, name, true)?),
-            Self::Remove { name, successor } => {
+            Self::Remove { name, successor, dependencies } => {
                 let known = Institutions::of(client.clone()).await?.find(name.as_str())?;
                 ensure!(known.name != successor, "{successor} cannot be its own successor");
                 let departure = Departure {
@@ -235,7 +248,9 @@ impl ChangeCommand {
                 let mut after = charter.clone();
                 after.remove(departure);
                 after.validate()?;
-                CharterChange::Remove(departure)
+                let change = CharterChange::Remove(departure);
+                dependencies.check(client, root, Some(charter), &[change.clone().into()]).await?;
+                change
             }
             Self::Recover(new) => {
                 let known = Institutions::of(client.clone()).await?.find(new.name.as_str())?;

@@ -53,8 +53,8 @@ pub async fn log(client: &Client, format: Format) -> Result<()> {
         (rows.in_table(&["time", "chain", "signers", "effect"]), Vec::new());
     for (chain, Act { time, operation, resolution, action, signers }) in acts {
         let signers: Vec<_> = signers.iter().map(|it| words::name(*it, charter.as_ref())).collect();
-        let (effect, proposal) =
-            (words::effect(&action, charter.as_ref()), Resolution::id_of(&resolution));
+        let effect = words::read_effects(client, std::slice::from_ref(&action), charter.as_ref());
+        let (effect, proposal) = (effect.await?.concat(), Resolution::id_of(&resolution));
         documents.push(json!({
             "time": iso(time), "chain": chain, "signers": signers, "effect": effect,
             "proposal": proposal, "operation": operation, "action": action,

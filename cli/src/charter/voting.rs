@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::{AdminAction, Client, Resolution};
-use tributary_reports::charter::proposals::{Chains, Status};
+use tributary_client::{AdminAction, Charter, Client, Resolution};
+use tributary_reports::charter::proposals::{Chains, Listed, Status};
+use tributary_reports::charter::review::Review;
 use tributary_reports::charter::{ballots, words};
 use tributary_service::keys;
 
 use super::consent::{GoverningKey, NeedsResolution};
 use super::proposals::{print_all, print_one, read_all};
-use super::{adoption, anchor, trust};
+use super::{adoption, anchor, in_use, trust};
 use crate::confirm::confirm_signing;
 use crate::connect::connect;
 use crate::exit::tell;
@@ -41,6 +42,22 @@ pub struct ProposalTerms {
 
 #[derive(Debug, Args)]
 pub struct BallotArguments {
+    #[command(flatten)]
+    ballot: Ballot,
+    #[command(flatten)]
+    dependencies: Dependencies,
+}
+
+#[derive(Debug, Clone, Copy, Args)]
+pub struct Dependencies {
+    /// Remove a member although chains, settlement or clearing depend on it. This is for a member that
+    /// prevents its replacement. A chain that loses its quorum stays down.
+    #[arg(long)]
+    despite_dependencies: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Ballot {
     /// The proposal's id.
     proposal: String,
     #[command(flatten)]
@@ -66,12 +83,30 @@ pub enum ProposalsCommand {
         proposal: String,
     },
     /// Vote against a proposal, or take your approval back. That is final.
-    Object(BallotArguments),
+    Object(Ballot),
     /// Carry out a proposal whose delay is over. This needs no governing key.
     Enact {
         /// The proposal's id.
         proposal: String,
+        #[command(flatten)]
+        dependencies: Dependencies,
     },
+}
+
+impl Dependencies {
+    /// Refuses the removal of a member on which the cluster depends.
+    pub async fn check(
+        self,
+        client: &Client,
+        root: &Path,
+        charter: Option<&Charter>,
+        actions: &[AdminAction],
+    ) -> Result<()> {
+        if self.despite_dependencies || actions.iter().all(|it| it.departure().is_none()) {
+            return Ok(());
+        }
+        Review::read(client, &in_use::topology(root)?, charter, actions).await?.check()
+    }
 }
 
 impl Signer {
@@ -117,8 +152,9 @@ pub async fn propose(
 pub async fn approve(root: &Path, arguments: &BallotArguments, format: Format) -> Result<()> {
     let client = connect(root).await?;
     let chains = read_all(&client).await?;
-    let resolution = chains.find(&arguments.proposal)?;
-    cast(&client, root, &chains, resolution, &arguments.signer, true).await?;
+    let resolution = chains.find(&arguments.ballot.proposal)?;
+    arguments.dependencies.check(&client, root, chains.charter(), &resolution.actions).await?;
+    cast(&client, root, &chains, resolution, &arguments.ballot.signer, true).await?;
     enact(&client, root, resolution, format).await.map(drop)
 }
 
@@ -127,31 +163,46 @@ pub async fn run(root: &Path, command: Option<ProposalsCommand>, format: Format)
     let chains = read_all(&client).await?;
     match command.unwrap_or(ProposalsCommand::List) {
         ProposalsCommand::List => {
-            let all = chains.resolutions().into_iter().map(|it| chains.listed(it));
-            print_all(&all.collect::<Result<Vec<_>>>()?, format)
+            let mut all = Vec::new();
+            for resolution in chains.resolutions() {
+                all.push(chains.described(&client, resolution).await?);
+            }
+            print_all(&all, format)
         }
         ProposalsCommand::Show { proposal } => {
-            let listed = chains.listed(chains.find(&proposal)?)?;
+            let listed = chains.described(&client, chains.find(&proposal)?).await?;
             if format == Format::Table {
-                print_line!("{}", listed.effects.join("\n"))?;
+                let notes = review(&client, root, &chains, listed.actions).await?;
+                print_line!("{}", [&listed.effects[..], &notes].concat().join("\n"))?;
             }
             print_one(&listed, format)
         }
-        ProposalsCommand::Object(BallotArguments { proposal, signer }) => {
+        ProposalsCommand::Object(Ballot { proposal, signer }) => {
             let resolution = chains.find(&proposal)?;
             ensure!(
                 chains.listed(resolution)?.status != Status::Done,
                 "too late: it is carried out"
             );
             cast(&client, root, &chains, resolution, &signer, false).await?;
-            print_one(&read_all(&client).await?.listed(resolution)?, format)
+            print_one(&read_all(&client).await?.described(&client, resolution).await?, format)
         }
-        ProposalsCommand::Enact { proposal } => {
-            let status = enact(&client, root, chains.find(&proposal)?, format).await?;
+        ProposalsCommand::Enact { proposal, dependencies } => {
+            let resolution = chains.find(&proposal)?;
+            dependencies.check(&client, root, chains.charter(), &resolution.actions).await?;
+            let status = enact(&client, root, resolution, format).await?;
             ensure!(status == Status::Done, "the proposal cannot be carried out now");
             Ok(())
         }
     }
+}
+
+async fn review(
+    client: &Client,
+    root: &Path,
+    chains: &Chains,
+    actions: &[AdminAction],
+) -> Result<Vec<String>> {
+    Ok(Review::read(client, &in_use::topology(root)?, chains.charter(), actions).await?.lines())
 }
 
 /// Shows the effect, and then sends a ballot to each chain that has not carried it out.
@@ -164,8 +215,10 @@ async fn cast(
     approves: bool,
 ) -> Result<()> {
     let open = ballots::open_actions(chains, resolution, approves);
-    let mut effects: Vec<_> =
-        resolution.actions.iter().map(|it| words::effect(it, chains.charter())).collect();
+    let mut effects = words::read_effects(client, &resolution.actions, chains.charter()).await?;
+    if approves {
+        effects.extend(review(client, root, chains, &resolution.actions).await?);
+    }
     let mut signed_anchor = None;
     for action in open.iter().filter(|_| approves) {
         if let Some(adoption) = action.adoption() {
@@ -192,8 +245,13 @@ async fn enact(
     format: Format,
 ) -> Result<Status> {
     let (id, actions) = (resolution.id(), &resolution.actions);
-    ballots::enact(client, resolution).await?;
-    let listed = Chains::read_for(client, actions).await?.listed(resolution)?;
+    let before = Chains::read_for(client, actions).await?;
+    if ballots::enact_passed(client, &in_use::topology(root)?, &before, resolution).await? {
+        tell(ballots::HAS_LEFT);
+        let listed = Listed { status: Status::Done, ..before.listed(resolution)? };
+        return print_one(&listed, format).map(|()| Status::Done);
+    }
+    let listed = Chains::read_for(client, actions).await?.described(client, resolution).await?;
     if listed.status == Status::Done && actions.iter().any(|it| it.charter_change().is_some()) {
         trust::applied(client, root).await?;
     }

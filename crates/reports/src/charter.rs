@@ -3,7 +3,9 @@
 pub mod ballots;
 mod clearing_words;
 mod compliance_words;
+mod dependencies;
 pub mod log;
 pub mod proposals;
+pub mod review;
 pub mod room;
 pub mod words;

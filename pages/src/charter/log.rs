@@ -27,11 +27,14 @@ pub async fn page(visit: Visit) -> Outcome {
         Table::new("Acts", &["~Time", "~Chain", "Signers", "Effect", "~Proposal", "!Operation"]);
     for (chain, act) in acts[older..].iter().rev() {
         let signers = words::list(act.signers.iter().map(|it| words::name(*it, Some(&charter))));
+        let effect =
+            words::read_effects(&visit.client, std::slice::from_ref(&act.action), Some(&charter));
+        let effect = effect.await?.concat();
         table.push([
             cell::date_time(act.time),
             cell::chain(*chain),
             cell::prose(&signers).with_note(Some(cell::date_time(act.time))),
-            folded(&words::effect(&act.action, Some(&charter))),
+            folded(&effect),
             cell::id(Resolution::id_of(&act.resolution)),
             cell::text(act.operation),
         ]);

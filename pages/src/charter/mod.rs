@@ -14,11 +14,14 @@ mod draft;
 mod sign;
 
 use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Redirect};
 use maud::{Markup, html};
-use tributary_client::{AskError, ChainId, Charter, Client};
+use tributary_client::{AdminAction, AskError, ChainId, Charter, Client, Resolution};
 use tributary_gateway::api_keys::Scope;
 use tributary_gateway::limits::WAIT_DEFAULT;
+use tributary_reports::charter::ballots;
 use tributary_reports::charter::proposals::Chains;
+use tributary_reports::charter::review::Review;
 use tributary_reports::outcome::{OutcomeUnknown, if_known};
 use tributary_service::with_causes;
 
@@ -47,6 +50,35 @@ fn patient_client(visit: &Visit) -> Client {
 async fn read_chains(visit: &Visit) -> Outcome<Chains> {
     visit.require(Scope::Read)?;
     Chains::read_all(&patient_client(visit), READ_WAIT).await.map_err(failure)
+}
+
+async fn review(visit: &Visit, chains: &Chains, actions: &[AdminAction]) -> Outcome<Review> {
+    let (client, sample) = (patient_client(visit), visit.site.watch.sample().await);
+    Review::read(&client, &sample.topology, chains.charter(), actions).await.map_err(failure)
+}
+
+/// Refuses the removal of a member on which the cluster depends.
+async fn check_dependencies(
+    visit: &Visit,
+    chains: &Chains,
+    actions: &[AdminAction],
+) -> Outcome<()> {
+    if actions.iter().all(|it| it.departure().is_none()) {
+        return Ok(());
+    }
+    review(visit, chains, actions).await?.check().map_err(failure)
+}
+
+/// Carries out what has passed, and leads to the proposal if this member can still read it.
+async fn enact(visit: &Visit, resolution: &Resolution) -> Outcome {
+    let (client, topology) = (patient_client(visit), visit.site.watch.topology());
+    let chains = Chains::read_for(&client, &resolution.actions).await.map_err(failure)?;
+    if ballots::enact_passed(&client, &topology, &chains, resolution).await.map_err(failure)? {
+        let effects = chains.listed(resolution).map_err(failure)?.effects;
+        let content = html! { p.lead { (ballots::HAS_LEFT) } };
+        return show_effects(visit, "Proposal", Live::Never, &effects, &content);
+    }
+    Ok(Redirect::to(&proposal_url(&resolution.id())).into_response())
 }
 
 fn failure(error: anyhow::Error) -> Failure {

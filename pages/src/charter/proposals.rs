@@ -9,7 +9,8 @@ use tributary_reports::times::parse_time;
 use tributary_reports::word;
 
 use super::{
-    failure, no_charter, proposal_url, read_chains, show, show_effects, silent_chains, warnings,
+    failure, no_charter, proposal_url, read_chains, review, show, show_effects, silent_chains,
+    warnings,
 };
 use crate::cell::{self, Cell, Tone};
 use crate::frame::{self, Live};
@@ -20,7 +21,7 @@ pub async fn list(visit: Visit) -> Outcome {
     let chains = read_chains(&visit).await?;
     let mut all = Vec::new();
     for resolution in chains.resolutions().into_iter().rev() {
-        all.push((resolution, chains.listed(resolution).map_err(failure)?));
+        all.push((resolution, chains.described(&visit.client, resolution).await.map_err(failure)?));
     }
     if all.is_empty() && chains.charter().is_none() {
         return show(&visit, "Proposals", Live::Slowly, None, &no_charter());
@@ -51,8 +52,11 @@ pub async fn list(visit: Visit) -> Outcome {
 pub async fn one(visit: Visit) -> Outcome {
     let chains = read_chains(&visit).await?;
     let resolution = in_address(&visit, &chains)?;
-    let listed = chains.listed(resolution).map_err(failure)?;
+    let mut listed = chains.described(&visit.client, resolution).await.map_err(failure)?;
     let (url, is_open) = (proposal_url(&listed.id), listed.status <= Status::Passed);
+    if is_open {
+        listed.effects.extend(review(&visit, &chains, &resolution.actions).await?.lines());
+    }
     let (may_approve, may_object) = choices(&chains, resolution, visit.client.institution());
     let has_passed =
         resolution.actions.iter().any(|it| chains.status(resolution, it) == Status::Passed);

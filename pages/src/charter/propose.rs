@@ -15,7 +15,7 @@ use tributary_reports::times::DAY_MS;
 
 use super::draft::{Draft, LIMITS};
 use super::sign::{self, Voter};
-use super::{failure, no_charter, proposal_url, read_chains, show, show_effects, warnings};
+use super::{failure, no_charter, proposal_url, read_chains, review, show, show_effects, warnings};
 use crate::cell;
 use crate::frame::{self, Live};
 use crate::visit::{Failure, Outcome, Visit};
@@ -76,7 +76,8 @@ pub async fn ask(visit: Visit) -> Outcome {
         ),
         _ => (VALID_FOR, "Your signature proposes it, and is its first approval."),
     };
-    let effects: Vec<_> = actions.iter().map(|it| words::effect(it, chains.charter())).collect();
+    let mut effects = words::read_effects(&visit.client, &actions, chains.charter()).await?;
+    effects.extend(review(&visit, &chains, &actions).await?.lines());
     let resolution = ballots::resolution_for(&chains, actions, valid_for).map_err(failure)?;
     if chains.find(&resolution.id()).is_ok() {
         return Ok(Redirect::to(&proposal_url(&resolution.id())).into_response());

@@ -18,7 +18,7 @@ use tributary_reports::charter::proposals::Chains;
 use tributary_service::keys::Signer;
 use tributary_service::with_causes;
 
-use super::{failure, patient_client, proposal_url};
+use super::{check_dependencies, enact, failure, patient_client, proposal_url};
 use crate::cell;
 use crate::sign_in::{checked_form, confirm, confirmation};
 use crate::visit::{Failure, Outcome, Visit, field, sentence};
@@ -80,6 +80,9 @@ impl<'a> Voter<'a> {
                 "The proposal is no longer the one that you were shown. Open its page again.";
             return Err(unsigned(StatusCode::CONFLICT, text));
         }
+        if approves {
+            check_dependencies(visit, chains, &resolution.actions).await?;
+        }
         let key = open(path).await.map_err(|error| {
             tracing::error!("the governing key cannot be opened: {}", with_causes(error.as_ref()));
             let text = "The gateway cannot open its governing key. Its log says why.";
@@ -102,7 +105,7 @@ impl<'a> Voter<'a> {
         );
         ballots::cast(&client, chains, resolution, approves, &key).await.map_err(failure)?;
         if approves {
-            ballots::enact(&client, resolution).await.map_err(failure)?;
+            return enact(visit, resolution).await;
         }
         Ok(Redirect::to(&proposal_url(&id)).into_response())
     }

@@ -2,14 +2,13 @@
 
 use axum::extract::Request;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect};
 use maud::html;
 use tributary_reports::charter::ballots;
 
 use super::proposals::{facts, in_address};
 use super::sign::{self, Voter};
 use super::{
-    failure, patient_client, proposal_url, read_chains, show_effects, silent_chains, warnings,
+    check_dependencies, failure, read_chains, review, show_effects, silent_chains, warnings,
 };
 use crate::frame::Live;
 use crate::sign_in::checked_form;
@@ -18,7 +17,12 @@ use crate::visit::{Failure, Outcome, Visit};
 pub async fn ask(visit: Visit) -> Outcome {
     let (approves, chains) = (approves(&visit)?, read_chains(&visit).await?);
     let resolution = in_address(&visit, &chains)?;
-    let listed = chains.listed(resolution).map_err(failure)?;
+    let mut listed = chains.described(&visit.client, resolution).await.map_err(failure)?;
+    if approves {
+        let review = review(&visit, &chains, &resolution.actions).await?;
+        review.check().map_err(failure)?;
+        listed.effects.extend(review.lines());
+    }
     let (title, verb, meaning) = match approves {
         true => (
             "Approve this proposal?",
@@ -59,10 +63,10 @@ pub async fn enact(visit: Visit, request: Request) -> Outcome {
     checked_form(&visit, request).await?;
     let chains = read_chains(&visit).await?;
     let resolution = in_address(&visit, &chains)?;
+    check_dependencies(&visit, &chains, &resolution.actions).await?;
     visit.caller.log_act("carry out a proposal", &resolution.id()).await?;
     tracing::info!(key = visit.caller.key().id, proposal = resolution.id(), "a page enacts");
-    ballots::enact(&patient_client(&visit), resolution).await.map_err(failure)?;
-    Ok(Redirect::to(&proposal_url(&resolution.id())).into_response())
+    super::enact(&visit, resolution).await
 }
 
 fn approves(visit: &Visit) -> Outcome<bool> {

@@ -34,6 +34,14 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     machines.iter().for_each(|name| cluster.signal(name, Signal::SIGSTOP));
     std::fs::remove_dir_all(&charlie.directory).unwrap();
 
+    // With charlie's machines down, every chain needs alpha's validators.
+    let needed = ["depends on that member", "chain 1 keeps 1 running", "alpha runs every relay"];
+    let harmful = "propose -- charter remove alpha --successor bravo";
+    alpha.says(harmful, 1, &needed);
+    let id = alpha.id_of(&format!("{harmful} --despite-dependencies"));
+    bravo.says(&format!("approve {id}"), 1, &needed);
+    bravo.says(&format!("proposals enact {id}"), 1, &needed);
+
     let remove = "charter remove charlie --successor bravo";
     bravo.says(remove, 1, NEEDS_TWO);
     let id = alpha.id_of(&format!("propose -- {remove}"));

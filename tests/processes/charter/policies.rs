@@ -26,7 +26,11 @@ fn members_resolve_the_common_rules_and_another_institution_does_not_learn_a_rul
     let cluster = Cluster::up(&[&SMALL[..], &["--charter", "2"]].concat());
     let [alpha, bravo, charlie] = Member::all(&cluster);
     let publish = format!("policy publish {}", file(&cluster, "common.toml", COMMON));
-    alpha.says(&format!("propose -- {publish}"), 0, &["Publish version 1", "50000 minor units"]);
+    alpha.says(
+        &format!("propose -- {publish}"),
+        0,
+        &["Publish version 1", r#""GBP", amount_above = "500.00""#],
+    );
     alpha.resolves(&publish, &bravo);
     bravo.resolves("policy release common@1", &charlie);
     bravo.says(&format!("policy publish {} --own", file(&cluster, "own.toml", OWN)), 0, &[]);
@@ -83,4 +87,12 @@ fn members_resolve_the_common_rules_and_another_institution_does_not_learn_a_rul
         0,
         &["Appoint court as a regulator of bravo", "Dismiss the regulator"],
     );
+
+    let fee =
+        "[[rule]]\nname = 'fee'\nwhen.currency = 'GBP'\nthen.fee = { to = 'shop', fixed = '2.50' }";
+    let id = alpha.id_of(&format!("propose -- policy publish {}", file(&cluster, "fee.toml", fee)));
+    bravo.says(&format!("proposals show {id}"), 0, &[r#"to = "alpha/shop", fixed = "2.50""#]);
+    let id = bravo.id_of("propose -- charter remove charlie --successor bravo");
+    charlie.says(&format!("approve {id}"), 0, &["It is carried out", "done"]);
+    bravo.says("charter show", 0, &["charlie has left"]);
 }

@@ -4,19 +4,25 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::{
-    AdminAction, AsOf, Ballot, Client, GovernanceView, Needed, Requirement, Resolution,
+    AdminAction, AsOf, Ballot, Charter, Client, GovernanceView, Needed, Requirement, Resolution,
     ShapeChange, ValidatorOrder, operation, wall_clock,
 };
 use tributary_ledger::limits::RESOLUTION_MS_MAX;
+use tributary_service::Topology;
 use tributary_service::keys::Signer;
 use tributary_types::millis;
 
 use super::proposals::{Chains, Status};
 use crate::outcome::{apply, definite};
+use crate::status::look;
 use crate::times::period_text;
 
 /// How long a resolution lasts that a member passes alone, and uses at once.
 pub const OWN_RESOLUTION_LASTS: Duration = Duration::from_secs(600);
+/// How long a leaver waits for the receipt of its removal.
+const LEAVING_WAIT: Duration = Duration::from_secs(15);
+pub const HAS_LEFT: &str =
+    "It is carried out. Your institution has left, and its keys and certificates have lapsed.";
 pub const ALONE: Requirement = Requirement { threshold: 1, delay_ms: 0 };
 
 /// The open proposal of these actions, or else a new one. The actions are of one class.
@@ -78,16 +84,59 @@ pub async fn cast(
     failure
 }
 
-/// Carries out the actions that have passed.
+#[doc(hidden)]
 pub async fn enact(client: &Client, resolution: &Resolution) -> Result<()> {
-    let (id, actions) = (resolution.id(), &resolution.actions);
-    let chains = Chains::read_for(client, actions).await?;
-    for action in actions.iter().filter(|it| chains.status(resolution, it) == Status::Passed) {
-        let applied = apply(client, operation(action.clone().into())).await;
-        applied
-            .with_context(|| format!("it has passed, and `proposals enact {id}` tries again"))?;
+    let chains = Chains::read_for(client, &resolution.actions).await?;
+    enact_passed(client, &Topology::default(), &chains, resolution).await.map(drop)
+}
+
+/// Carries out the actions that have passed. Returns whether that has removed the client's own institution,
+/// which can read nothing afterwards.
+pub async fn enact_passed(
+    client: &Client,
+    topology: &Topology,
+    chains: &Chains,
+    resolution: &Resolution,
+) -> Result<bool> {
+    let (id, mut has_left) = (resolution.id(), false);
+    for action in &resolution.actions {
+        if chains.status(resolution, action) != Status::Passed {
+            continue;
+        }
+        let is_leaving =
+            action.departure().is_some_and(|it| it.institution == client.institution());
+        match chains.view_for(action)?.value.charter.as_ref().filter(|_| is_leaving) {
+            Some(charter) => leave(client, topology, charter, action).await?,
+            None => apply(client, operation(action.clone().into())).await.with_context(|| {
+                format!("it has passed, and `proposals enact {id}` tries again")
+            })?,
+        }
+        has_left |= is_leaving;
     }
-    Ok(())
+    Ok(has_left)
+}
+
+/// Nodes can drop the leaver's router before it has the receipt. Their status pages then show that they
+/// apply exactly the trust list without the leaver.
+async fn leave(
+    client: &Client,
+    topology: &Topology,
+    charter: &Charter,
+    removal: &AdminAction,
+) -> Result<()> {
+    let hurried = client.with_deadline(client.deadline().min(LEAVING_WAIT));
+    let Err(error) = apply(&hurried, operation(removal.clone().into())).await else {
+        return Ok(());
+    };
+    let mut after = charter.trust.clone();
+    after.remove_member(client.institution());
+    let seen = look(topology, Box::pin(async { None })).await.processes;
+    match seen.iter().flat_map(|it| &it.status).any(|it| it.trust_list == Some(after.hash())) {
+        true => Ok(()),
+        false => Err(error.context(
+            "your removal has passed, and another member's `charter show` tells if it is done",
+        )),
+    }
 }
 
 /// Whether nodes must be started or stopped once it is carried out.

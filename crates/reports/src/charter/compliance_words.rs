@@ -2,24 +2,32 @@
 
 use tributary_client::Charter;
 use tributary_client::compliance::{
-    ComplianceChange, PolicyId, PolicyVersion, QuotaChange, Regulator, Release, Scope,
+    ComplianceChange, Consequence, PolicyId, PolicyVersion, QuotaChange, Regulator, Release, Scope,
 };
 
-use super::words::{list, name};
+use super::words::{in_currency, list, name};
 use crate::policy::{Names, share_text, write};
 
-pub fn effect(change: &ComplianceChange, charter: Option<&Charter>) -> String {
+pub fn effect(change: &ComplianceChange, charter: Option<&Charter>, names: &Names) -> String {
     match change {
         ComplianceChange::Publish(PolicyVersion { policy, version, rules }) => {
-            let file = write(rules, &Names::default());
+            let file = write(rules, names);
             let lines = file.lines().filter(|it| !it.is_empty()).map(|it| format!("\n  {it}"));
+            let fees = rules.iter().filter_map(|rule| {
+                let Consequence::Fee(fee) = &rule.then else { return None };
+                let owner = name(fee.merchant.institution(), charter);
+                Some(format!(
+                    "\n  The fee {:?} goes to an account at {owner}.",
+                    rule.name.to_string()
+                ))
+            });
             format!(
                 "Publish version {version} of {}. No account has it before its release.{}",
                 of_policy(*policy, charter),
-                lines.collect::<String>()
+                lines.chain(fees).collect::<String>()
             )
         }
-        ComplianceChange::Release(release) => of_release(release, charter),
+        ComplianceChange::Release(release) => of_release(release, charter, names),
         ComplianceChange::Appoint(Regulator { name: regulator, institutions, .. })
             if institutions.is_empty() =>
         {
@@ -56,12 +64,12 @@ fn of_policy(PolicyId { owner, name: policy }: PolicyId, charter: Option<&Charte
     }
 }
 
-fn of_release(release: &Release, charter: Option<&Charter>) -> String {
+fn of_release(release: &Release, charter: Option<&Charter>, names: &Names) -> String {
     let Release { policy, scope: Scope { asset, institution, slots }, version, canary } = *release;
     let policy = of_policy(policy, charter);
     let scope = [
         institution.map(|it| format!(" of {}", name(it, charter))),
-        asset.map(|it| format!(" in asset {it}")),
+        asset.map(|it| in_currency(it, names)),
         slots.map(|(first, last)| format!(" in the slots {first}-{last}")),
     ];
     let scope: String = scope.into_iter().flatten().collect();

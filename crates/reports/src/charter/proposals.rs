@@ -120,6 +120,16 @@ impl Chains {
         }
     }
 
+    /// As [`Self::listed`], with the names that a voter needs.
+    pub async fn described<'a>(
+        &self,
+        client: &Client,
+        resolution: &'a Resolution,
+    ) -> Result<Listed<'a>> {
+        let effects = words::read_effects(client, &resolution.actions, self.charter()).await?;
+        Ok(Listed { effects, ..self.listed(resolution)? })
+    }
+
     pub fn listed<'a>(&self, resolution: &'a Resolution) -> Result<Listed<'a>> {
         let actions = &resolution.actions;
         let records = actions.iter().filter_map(|action| self.record(resolution, action));

@@ -3,33 +3,74 @@
 
 use std::fmt::Display;
 
+use futures_util::future::BoxFuture;
+use tributary_client::compliance::ComplianceChange;
 use tributary_client::{
-    ActionClass, AdminAction, Assignment, Auditor, ChainId, ChangeValidators, Charter,
-    CharterChange, EngineKind, InstitutionId, ListedProcess, MemberKeys, Placement, RegistryChange,
-    Requirement, Requirements, SetRules, ShapeChange, TermLimits, TopologyChange, TrustChange,
-    ValidatorOrder,
+    ActionClass, AdminAction, AskError, AssetId, Assignment, Auditor, ChainId, ChangeValidators,
+    Charter, CharterChange, Client, EngineKind, InstitutionId, ListedProcess, MemberKeys,
+    Placement, RegistryChange, Requirement, Requirements, SetRules, ShapeChange, TermLimits,
+    TopologyChange, TrustChange, ValidatorOrder,
 };
 
+use crate::policy::Names;
 use crate::times::{iso, period_text};
 
 pub const NO_CHARTER: &str = "this cluster has no charter, so its operator alone can change the rules, \
     the validators and every institution's keys. `tributary help charter` says how to adopt one.";
 
+/// The effects with the names of currencies, institutions and merchants. These come from the ledger by the
+/// numbers in the actions, and never from the proposer. Only an action of the HF chain causes a read.
+pub fn read_effects<'a>(
+    client: &'a Client,
+    actions: &'a [AdminAction],
+    charter: Option<&'a Charter>,
+) -> BoxFuture<'a, Result<Vec<String>, AskError>> {
+    Box::pin(async move {
+        let mut all = Vec::new();
+        for action in actions {
+            let rules = match action {
+                AdminAction::ChangeCompliance(change) => match &**change {
+                    ComplianceChange::Publish(it) => Some(&it.rules[..]),
+                    ComplianceChange::Release(it) => it.scope.asset.and(Some(&[][..])),
+                    _ => None,
+                },
+                AdminAction::ChangeShape(ShapeChange::AddPlacement(it)) => {
+                    it.asset.and(Some(&[][..]))
+                }
+                _ => None,
+            };
+            let names = match rules {
+                Some(rules) => Names::of_rules(client, rules).await?,
+                None => Names::default(),
+            };
+            all.push(named_effect(action, charter, &names));
+        }
+        Ok(all)
+    })
+}
+
+/// Currencies and merchants appear as numbers. A text for consent needs [`read_effects`].
 pub fn effect(action: &AdminAction, charter: Option<&Charter>) -> String {
+    named_effect(action, charter, &Names::default())
+}
+
+fn named_effect(action: &AdminAction, charter: Option<&Charter>, names: &Names) -> String {
     match action {
         AdminAction::Register(change) => of_registry(change, charter),
         AdminAction::SetRules(set) => of_rules(set),
-        AdminAction::ChangeShape(change) => of_shape(change, charter),
+        AdminAction::ChangeShape(change) => of_shape(change, charter, names),
         AdminAction::ChangeValidators(order) => of_validators(order),
-        AdminAction::ChangeTopology(change) => of_topology(change),
+        AdminAction::ChangeTopology(change) => of_topology(change, charter),
         AdminAction::ChangeCharter(change) => of_charter(change, charter),
         AdminAction::ChangeClearing(change) => super::clearing_words::effect(change, charter),
-        AdminAction::ChangeCompliance(change) => super::compliance_words::effect(change, charter),
+        AdminAction::ChangeCompliance(change) => {
+            super::compliance_words::effect(change, charter, names)
+        }
     }
 }
 
 /// A summary, and then one line for each process and each removal.
-fn of_topology(change: &TopologyChange) -> String {
+fn of_topology(change: &TopologyChange, charter: Option<&Charter>) -> String {
     let names = change.put.iter().map(|it| &it.name).chain(&change.remove_processes);
     let names: Vec<_> = names.map(ToString::to_string).collect();
     let of = if names.is_empty() { String::new() } else { format!(" of {}", names.join(", ")) };
@@ -37,7 +78,10 @@ fn of_topology(change: &TopologyChange) -> String {
     text.extend(change.uses_bft.then_some(" The cluster uses bft."));
     for ListedProcess { name, kind, address, http, institution, replicas, .. } in &change.put {
         text += &format!("\n{name} is a {kind} at {}", address.as_ref().unwrap_or(http));
-        text.extend(institution.map(|number| format!(" for institution {number}")));
+        let owner = || Some(charter?.trust.owner_of(name.as_str())?.institution);
+        text.extend(
+            institution.or_else(owner).map(|it| format!(" for {}", self::name(it, charter))),
+        );
         for it in replicas {
             let new = if it.is_new { ", which may start without data" } else { "" };
             text += &format!("; it is validator {} of chain {}{new}", it.validator, it.chain);
@@ -67,6 +111,11 @@ pub fn name(institution: InstitutionId, charter: Option<&Charter>) -> String {
     let member = charter.and_then(|charter| Some(charter.member(institution)?.name));
     let name = member.or_else(|| Some(charter?.departure(institution)?.name));
     name.map_or_else(|| format!("institution {institution}"), |name| name.to_string())
+}
+
+pub(super) fn in_currency(asset: AssetId, names: &Names) -> String {
+    let known = names.assets.iter().find(|it| it.id == asset);
+    known.map_or_else(|| format!(" in asset {asset}"), |it| format!(" in {}", it.code))
 }
 
 /// One sentence for each institution that is suspended or has left.
@@ -135,10 +184,15 @@ fn of_rules(SetRules { chain, version, limits }: &SetRules) -> String {
     )
 }
 
-fn of_shape(change: &ShapeChange, charter: Option<&Charter>) -> String {
+fn of_shape(change: &ShapeChange, charter: Option<&Charter>, names: &Names) -> String {
     match change {
         ShapeChange::AddChain(new) => {
-            format!("Add chain {} with the validators {}.", new.id, list(new.validators.keys()))
+            format!(
+                "Add chain {} with the validators {}.\n  It runs the engine raft, which tolerates no lying \
+                 validator, until a further resolution switches it to bft.",
+                new.id,
+                list(new.validators.keys())
+            )
         }
         ShapeChange::CancelChain(chain) => format!("Give up the joining chain {chain}."),
         ShapeChange::MoveSlots(order) => {
@@ -153,17 +207,17 @@ fn of_shape(change: &ShapeChange, charter: Option<&Charter>) -> String {
         ShapeChange::PauseMove(number) => format!("Pause move {number}."),
         ShapeChange::ResumeMove(number) => format!("Resume move {number}."),
         ShapeChange::AbortMove(number) => format!("Abort move {number}."),
-        ShapeChange::AddPlacement(rule) => of_placement(rule, charter),
+        ShapeChange::AddPlacement(rule) => of_placement(rule, charter, names),
         ShapeChange::EndPlacement(number) => format!("End placement rule {number}."),
     }
 }
 
-fn of_placement(rule: &Placement, charter: Option<&Charter>) -> String {
+fn of_placement(rule: &Placement, charter: Option<&Charter>, names: &Names) -> String {
     let Placement { institution, user, asset, purpose, from, until, slots } = rule;
     let conditions = [
         institution.map(|it| format!(" of {}", name(it, charter))),
         user.map(|it| format!(" with the name of {it}")),
-        asset.map(|it| format!(" in asset {it}")),
+        asset.map(|it| in_currency(it, names)),
         purpose.map(|it| format!(" for the purpose {it}")),
         from.map(|it| format!(" from {}", iso(it))),
         until.map(|it| format!(" until {}", iso(it))),

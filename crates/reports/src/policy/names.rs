@@ -1,5 +1,6 @@
 //! The currencies, institutions and merchants that a policy file can name.
 
+use tributary_chain::policy::RULES_MAX;
 use tributary_client::compliance::{Consequence, Rule};
 use tributary_client::{
     AccountClass, AccountId, AskError, AssetEntry, AssetId, Client, InstitutionEntry,
@@ -37,10 +38,15 @@ impl Names {
         Ok(names)
     }
 
-    pub(super) async fn of_rules(client: &Client, rules: &[Rule]) -> Result<Self, AskError> {
+    pub(crate) async fn of_rules(client: &Client, rules: &[Rule]) -> Result<Self, AskError> {
         let mut names = Self::with_merchants(client, Vec::new()).await?;
-        for rule in rules {
+        for rule in rules.iter().take(RULES_MAX) {
             let Consequence::Fee(fee) = &rule.then else { continue };
+            // A proposal can have rules that no chain has validated.
+            if !fee.merchant.is_merchant() || names.merchants.iter().any(|it| it.id == fee.merchant)
+            {
+                continue;
+            }
             let Some(profile) = client.merchant_profile(fee.merchant).await? else { continue };
             // The file must mean the same to every institution.
             let text = match &names.institutions[..] {
