@@ -1,9 +1,9 @@
-//! Messages of ISO 20022, and addresses of payees. What is passed on reads back the same, and each answer is XML.
+//! Messages of ISO 20022, and payees. What is passed on reads back the same, and each answer is XML.
 
 use tributary_client::TimeMs;
 use tributary_client::messages::PayeeCheck;
 use tributary_reports::iso20022::{Document, Kind, Order, RecallStatus, Status, status_report};
-use tributary_reports::payees::Address;
+use tributary_reports::payees::{Address, Likeness, compare_names};
 
 const UETR: &str = "8a562c67-ca16-48ba-b074-65581be6f011";
 
@@ -12,11 +12,24 @@ pub(crate) fn check(bytes: &[u8]) {
     if let Ok(address) = text.parse::<Address>() {
         assert_eq!(address.to_string(), text);
     }
+    if let Some((given, holder)) = text.split_once('*') {
+        // After a close match, the payer must get a match with the name that it was shown.
+        let is_shown =
+            compare_names(given, holder, bytes.len().is_multiple_of(2)) == Likeness::Close;
+        if is_shown && holder.len() <= 200 {
+            assert_eq!(compare_names(holder, holder, false), Likeness::Same);
+        }
+    }
     let Ok(document) = Document::read(bytes) else { return };
     if let Ok(forwarded) = document.to_forwarded() {
-        assert_eq!(Document::read_forwarded(&forwarded).as_ref(), Ok(&document));
+        let again = Document::read_forwarded(&forwarded).expect("it reads back");
+        assert_eq!(again, document.clone().without_envelope());
     }
-    for order in document.orders().unwrap_or_default() {
+    let orders = document.orders().unwrap_or_default();
+    for conditions in document.conditions(&orders).unwrap_or_default() {
+        assert!(conditions.rejection(now).is_some() || conditions.deadline(now.plus_ms(1)) > now);
+    }
+    for order in orders {
         let again = Document::read_forwarded(&order.forwarded).and_then(|it| it.orders());
         let [Order { original, amount, details, .. }] = &again.expect("it reads back")[..] else {
             panic!("it has several transactions")
@@ -41,7 +54,8 @@ pub(crate) fn check(bytes: &[u8]) {
 }
 
 pub(crate) fn samples() -> Vec<Vec<u8>> {
-    let header = "<GrpHdr><MsgId>a&#13;\n&lt;</MsgId><CreDtTm>2027-01-01T00:00:00</CreDtTm><NbOfTxs>1</NbOfTxs></GrpHdr>";
+    let header = "<GrpHdr><MsgId>a&#13;\n&lt;</MsgId><CreDtTm>2027-01-01T00:00:00</CreDtTm><NbOfTxs>1</NbOfTxs>\
+        <CtrlSum>1.5</CtrlSum><IntrBkSttlmDt>2027-01-01+01:00</IntrBkSttlmDt></GrpHdr>";
     let agent = "<FinInstnId><BICFI>BRAVGB2LXXX</BICFI></FinInstnId>";
     let parties = format!(
         "<Assgnmt><MsgId>a</MsgId><Assgnr><Pty/></Assgnr><Assgne><Agt>{agent}</Agt></Assgne></Assgnmt>"
@@ -49,6 +63,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let original = format!("<OrgnlUETR>{UETR}</OrgnlUETR>");
     let transfer = format!(
         "{header}<CdtTrfTxInf><PmtId><UETR>{UETR}</UETR></PmtId><IntrBkSttlmAmt Ccy='GBP'>1.50</IntrBkSttlmAmt>\
+         <SttlmTmReq><FrTm>09:00:00</FrTm><RjctTm>17:00:00Z</RjctTm></SttlmTmReq>\
          <DbtrAcct><Id><IBAN>a</IBAN></Id></DbtrAcct><DbtrAgt>{agent}</DbtrAgt><CdtrAgt>{agent}</CdtrAgt>\
          <Cdtr><Nm><![CDATA[<B>]]></Nm></Cdtr><CdtrAcct><Id><Othr><Id>b</Id></Othr></Id></CdtrAcct>\
          <SplmtryData><Envlp><p:x xmlns:p='u' y='&quot;'><z xmlns=''/></p:x></Envlp></SplmtryData></CdtTrfTxInf>"
@@ -73,5 +88,9 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
             "<e><!-- --><Document xmlns='{namespace}'><{name}>{content}</{name}></Document></e>"
         )
     });
-    documents.into_iter().chain(["a*b*bravo".to_owned()]).map(String::into_bytes).collect()
+    documents
+        .into_iter()
+        .chain(["a*b*bravo", "Dr J. Boehm e.V.*伟 & Jörg Böhm"].map(str::to_owned))
+        .map(String::into_bytes)
+        .collect()
 }

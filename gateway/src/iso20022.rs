@@ -4,11 +4,13 @@
 //! pacs.008 ─▶ intake ─▶ orders: check the payee ─▶ pay ─▶ notice ═▶ arrivals ─▶ the other bank's inbox
 //! ```
 //!
-//! `intake` binds a UETR in the database. `orders` takes an order as far as it can, any number of times, and
-//! `upkeep` does that for pending ones. `cases` passes on what moves no money. The ledger alone tells what is paid.
+//! `intake` checks an order, and `identity` binds its id in the database. `orders` takes it as far as it can, any
+//! number of times, and `upkeep` does that for pending ones. `cases` passes on what moves no money. The ledger alone
+//! tells what is paid.
 
 pub mod arrivals;
 pub mod cases;
+mod identity;
 pub mod intake;
 pub mod orders;
 pub mod upkeep;

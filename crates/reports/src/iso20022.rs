@@ -10,10 +10,12 @@ mod fields;
 
 mod cases;
 mod checks;
+mod conditions;
 mod orders;
 
 pub use cases::{Case, RecallStatus};
 pub use checks::{Check, Checks};
+pub use conditions::Conditions;
 pub use document::{Document, FORWARDED_BYTES_MAX, Kind, TRANSACTIONS_MAX};
 pub use element::{DEPTH_MAX, DOCUMENT_BYTES_MAX, Invalid};
 pub use fields::{Agent, DecimalAmount, Uetr};

@@ -1,14 +1,17 @@
 //! Takes the transactions of a pacs.008 or a pacs.004: checks all, binds each to its id, and then pays.
 
+use std::collections::BTreeSet;
+
 use tributary_client::{AccountId, InstitutionId, Payment, TimeMs, fingerprint, wall_clock};
 use tributary_database::Error;
 use tributary_database::iso20022::{InboxRow, OrderRow};
 use tributary_reports::iso20022::{
-    Order, OrderDetails, Original, Rejection, Status, TransferParties,
+    Conditions, Document, Order, OrderDetails, Original, Rejection, Status, TransferParties,
 };
 use tributary_reports::times::{DAY_MS, iso};
 use tributary_types::millis;
 
+use super::identity::{Candidates, duplicate, essence_of};
 use super::orders::{Content, Plan, StoredOrder, no_transfer};
 use super::{AGE_MS_MAX, arrival, hash_of, institution_of};
 use crate::accounts::Account;
@@ -32,35 +35,46 @@ struct Parties {
 pub async fn take(
     caller: &Caller,
     settings: &Iso20022Settings,
-    orders: Vec<Order>,
+    document: &Document,
 ) -> Result<Vec<(Original, Status)>, Problem> {
     let (api, client, deadline) = (&caller.api, caller.client(), caller.deadline());
-    let mut rows = Vec::with_capacity(orders.len());
-    for order in &orders {
-        rows.push(row_of(caller, settings, order).await?);
+    let orders = document.orders()?;
+    let (conditions, fault) = match document.conditions(&orders) {
+        Ok(conditions) => (conditions, None),
+        Err(fault) => (vec![Conditions::default(); orders.len()], Some(fault)),
+    };
+    let mut checked = Vec::with_capacity(orders.len());
+    for (order, conditions) in orders.iter().zip(&conditions) {
+        let (row, ids) = check(caller, settings, order, conditions).await?;
+        // A copy or a faulty message binds nothing, so the right one can follow. A retry still gets its answer.
+        if let Some(fault) = fault.as_ref().filter(|_| ids.is_new()) {
+            return Err(fault.clone().into());
+        }
+        checked.push((row, ids));
     }
-    let mut all = Vec::with_capacity(orders.len());
-    for (order, row) in orders.into_iter().zip(rows) {
-        let stored = StoredOrder::of(api.database.bind_iso_order(&row).await?)?;
-        all.push((stored.content.essence == essence_of(&order), order.original, stored));
+    let (mut bound, mut seen) = (Vec::with_capacity(orders.len()), BTreeSet::new());
+    for (order, (row, ids)) in orders.iter().zip(checked) {
+        // Two transactions of one message are not retries of each other.
+        bound.push(ids.bind(api, order, &row).await?.filter(|it| seen.insert(it.row.id.clone())));
     }
-    let mut statuses = Vec::with_capacity(all.len());
-    for (is_same, original, mut stored) in all {
-        let status = if is_same {
-            stored.advance_for_caller(api, &client, deadline).await
-        } else {
-            Status::Rejected(Rejection::duplicate())
+    let mut statuses = Vec::with_capacity(orders.len());
+    for (order, stored) in orders.into_iter().zip(bound) {
+        let status = match stored {
+            Some(mut stored) => stored.advance_for_caller(api, &client, deadline).await,
+            None => Status::Rejected(duplicate(&order)),
         };
-        statuses.push((original, status));
+        statuses.push((order.original, status));
     }
     Ok(statuses)
 }
 
-async fn row_of(
+/// Returns the row that the order gets if it is new, and the ids that it can have.
+async fn check(
     caller: &Caller,
     settings: &Iso20022Settings,
     order: &Order,
-) -> Result<OrderRow, Problem> {
+    conditions: &Conditions,
+) -> Result<(OrderRow, Candidates), Problem> {
     let (Original { uetr, instruction_id, .. }, now) = (&order.original, wall_clock());
     check_age(order, order.created, now)?;
     let (id, parties) = match &order.details {
@@ -74,17 +88,17 @@ async fn row_of(
             (id, Ok(parties_of_return(caller, &arrived).await?))
         }
     };
-    if let Some(first) = caller.api.database.iso_order(&id).await? {
-        check_age(order, first.received, now)?;
-    }
+    let returned = parties.as_ref().ok().and_then(|it| it.returned);
     let (plan, rejection, payee) = match plan(caller, order, parties).await? {
-        Ok((plan, payee)) => (Some(plan), None, payee),
+        // The plan stays beside a rejection, so that a payment from before a restore is still found.
+        Ok((plan, payee)) => (Some(plan), conditions.rejection(now), payee),
         Err(rejection) => (None, Some(rejection), None),
     };
-    let (account, deadline) = (plan.map(|it| it.account), now.plus_ms(settings.timeout_ms()));
+    let account = plan.map(|it| it.account);
+    let deadline = conditions.deadline(now.plus_ms(settings.timeout_ms()));
     let content =
         Content { essence: essence_of(order), original: order.original.clone(), deadline, plan };
-    Ok(OrderRow {
+    let row = OrderRow {
         id,
         received: now,
         content: serde_json::to_string(&content).expect("no map has other keys than text"),
@@ -94,7 +108,13 @@ async fn row_of(
         payee,
         rejection: rejection.map(|it| it.to_json()),
         due: account.map(|_| now.plus_ms(millis(caller.wait))),
-    })
+    };
+    let new = StoredOrder { row, content };
+    let ids = Candidates::read(&caller.api, &caller.client(), order, &new, returned).await?;
+    if let Some(first) = ids.retried() {
+        check_age(order, first.row.received, now)?;
+    }
+    Ok((new.row, ids))
 }
 
 /// This is no rejection: the order may have been paid when it was young.
@@ -108,17 +128,6 @@ fn check_age(order: &Order, time: TimeMs, now: TimeMs) -> Result<(), Problem> {
         iso(time)
     );
     Err(Code::InvalidRequest.because(rule).at("CreDtTm"))
-}
-
-/// What a repetition must have alike. It is made of the message's texts, so it outlasts a change of the settings.
-fn essence_of(order: &Order) -> String {
-    let parties = match &order.details {
-        OrderDetails::Transfer(it) => {
-            Some((&it.debtor_account, &it.creditor_account, it.creditor_agent.texts().next()))
-        }
-        OrderDetails::Return(_) => None,
-    };
-    hash_of(&(order.amount.to_string(), parties))
 }
 
 /// With the payee, if that needs no check.

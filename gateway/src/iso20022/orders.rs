@@ -27,13 +27,14 @@ use crate::api::Api;
 use crate::catalogue::Code;
 use crate::problem::Problem;
 
+#[derive(Clone)]
 pub struct StoredOrder {
     pub row: OrderRow,
     pub content: Content,
 }
 
 /// The column `content`.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Content {
     /// A hash of the accounts and the amount.
     pub essence: String,
@@ -251,7 +252,7 @@ impl StoredOrder {
                 return rejected("BE01", "close match: an acmt.023 tells the creditor's name");
             }
             PayeeCheck::NoMatch => {
-                return rejected("AC03", "no account has the creditor's id and name");
+                return rejected("AC03", "no open account has the creditor's id and name");
             }
             check @ PayeeCheck::NotPossible { .. } => {
                 return Err(Code::PayeeNotMatched.because(check));
@@ -326,8 +327,13 @@ impl StoredOrder {
     }
 
     fn key(&self) -> Key {
-        Key::reserved(&format!("iso20022 {}", self.row.id)).kept_for(Duration::from_millis(KEPT_MS))
+        key_of(&self.row.id)
     }
+}
+
+/// The idempotency key under which the order with this id pays.
+pub fn key_of(id: &str) -> Key {
+    Key::reserved(&format!("iso20022 {id}")).kept_for(Duration::from_millis(KEPT_MS))
 }
 
 /// The committed payment or transfer with this id between these two accounts.

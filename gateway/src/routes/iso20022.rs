@@ -94,7 +94,7 @@ async fn send_iso20022(
     }
     Ok(match document.kind {
         Kind::Transfer | Kind::Return => {
-            let statuses = Box::pin(intake::take(&caller, settings, document.orders()?)).await?;
+            let statuses = Box::pin(intake::take(&caller, settings, &document)).await?;
             xml(status_report(&statuses, wall_clock()))
         }
         Kind::Recall => xml(Box::pin(cases::recall(&caller, &document)).await?),

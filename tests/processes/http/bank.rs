@@ -9,6 +9,7 @@ use tributary_client::{Client, ClientConfig};
 
 use super::Api;
 use crate::cluster::Cluster;
+use crate::versions::Programs;
 
 pub const TWO_BANKS: &[&str] = &["--chains", "2", "--relays", "1", "--institutions", "alpha,bravo"];
 
@@ -28,6 +29,17 @@ impl<'a> Bank<'a> {
         let mut bank = Self { api, cluster, directory };
         bank.use_key("--scopes pay,refund,read,admin,messages");
         bank
+    }
+
+    /// Starts the gateway of these programs with the same settings, database and API key.
+    pub fn second_gateway(&self, programs: &Programs) -> Self {
+        let arguments = ["run", "gateway", "--config", &format!("{}/gateway.toml", self.directory)];
+        let mut api = Api::serve(
+            self.cluster,
+            programs.command("tributary", self.cluster.path(), &arguments),
+        );
+        api.key.clone_from(&self.api.key);
+        Self { api, cluster: self.cluster, directory: self.directory.clone() }
     }
 
     pub fn use_key(&mut self, rights: &str) {

@@ -1,6 +1,7 @@
 //! The systems of two banks speak ISO 20022 with their gateways. Every message is checked against its schema.
 
 mod messages;
+mod retries;
 
 use std::fs;
 use std::time::Duration;
@@ -157,6 +158,8 @@ fn a_transfer_is_checked_paid_once_recalled_and_returned() {
         alpha.use_key(rights);
         alpha.post_xml(&transfers(&[to_bob(3, "1")]), "wait=60").has_problem(403, "forbidden");
     }
+    drop((alpha, bravo));
+    retries::no_version_pays_twice(&cluster);
     cluster.says("books", 0, &[]);
 }
 

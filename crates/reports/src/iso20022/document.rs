@@ -29,6 +29,8 @@ pub enum Kind {
 pub struct Document {
     pub kind: Kind,
     pub(super) message: Element,
+    /// Its children are the fields of the business header that restrict a payment.
+    pub(super) envelope: Element,
 }
 
 pub(super) type Writer<'a> = Xml<&'a mut Vec<u8>>;
@@ -69,10 +71,10 @@ impl Kind {
 impl Document {
     /// The file can be an envelope, with a header or without.
     pub fn read(bytes: &[u8]) -> Result<Self, Invalid> {
-        let mut found = Vec::new();
-        collect(Element::parse(bytes)?, &mut found);
+        let (mut found, mut envelope) = (Vec::new(), Element::default());
+        collect(Element::parse(bytes)?, &mut found, &mut envelope.children);
         match <[Element; 1]>::try_from(found) {
-            Ok([document]) => Self::of(document),
+            Ok([document]) => Ok(Self { envelope, ..Self::of(document)? }),
             Err(_) => {
                 Err(Invalid(format!("it must have one Document in a namespace {NAMESPACE}…")))
             }
@@ -87,6 +89,12 @@ impl Document {
             return Err(Invalid("the document is too large, or has more than elements".to_owned()));
         }
         Self::of(Element::parse(text.as_bytes())?)
+    }
+
+    /// The part that is passed on to another institution.
+    #[must_use]
+    pub fn without_envelope(self) -> Self {
+        Self { envelope: Element::default(), ..self }
     }
 
     pub fn to_forwarded(&self) -> Result<String, Invalid> {
@@ -110,7 +118,7 @@ impl Document {
         check_namespaces(&document)?;
         match document.children.pop() {
             Some(message) if document.children.is_empty() && message.name == kind.names().1 => {
-                Ok(Self { kind, message })
+                Ok(Self { kind, message, envelope: Element::default() })
             }
             _ => Err(Invalid(format!("Document must have one {}", kind.names().1))),
         }
@@ -136,12 +144,15 @@ pub(super) fn write_id_and_time(xml: &mut Writer<'_>, now: TimeMs) -> io::Result
     xml.text("CreDtTm", &iso(now))
 }
 
-fn collect(element: Element, documents: &mut Vec<Element>) {
+fn collect(element: Element, documents: &mut Vec<Element>, fields: &mut Vec<Element>) {
     let is_iso = element.namespace.as_ref().is_some_and(|it| it.starts_with(NAMESPACE));
     if is_iso && element.name == "Document" {
         documents.push(element);
-    } else {
-        element.children.into_iter().for_each(|it| collect(it, documents));
+    } else if matches!(element.name.as_str(), "CpyDplct" | "BizPrcgDt") {
+        fields.push(element);
+    } else if element.name != "Rltd" {
+        // `Rltd` is the header of another message.
+        element.children.into_iter().for_each(|it| collect(it, documents, fields));
     }
 }
 

@@ -16,6 +16,7 @@ pub(super) const ID_MAX: usize = 35;
 pub(super) const NAME_MAX: usize = 140;
 pub(super) const REASON_MAX: usize = 105;
 const ACCOUNT_MAX: usize = 34;
+const DECIMALS_MAX: u32 = 5;
 
 /// The unique end-to-end reference of a transfer: a UUID of version 4.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,20 +105,13 @@ impl DecimalAmount {
         let code = code.filter(|it| it.len() == 3 && it.bytes().all(|it| it.is_ascii_uppercase()));
         let currency = code.and_then(|it| it.parse().ok());
         let currency = currency.ok_or_else(|| wrong("a Ccy of three capital letters"))?;
-        let text = element.text.trim_ascii();
-        let text = text.strip_prefix('+').unwrap_or(text);
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-        let fraction = fraction.trim_end_matches('0');
-        let digits = format!("0{whole}{fraction}");
-        let is_number = text.contains(|it: char| it.is_ascii_digit())
-            && digits.bytes().all(|it| it.is_ascii_digit())
-            && digits.trim_start_matches('0').len() <= DIGITS_MAX;
-        match (digits.parse(), u32::try_from(fraction.len())) {
-            (Ok(digits), Ok(decimals @ ..=5)) if is_number => {
-                Ok(Self { digits, decimals, currency })
-            }
-            _ => Err(wrong("a number of at most 18 digits and 5 decimals, such as 20.00")),
-        }
+        let (digits, decimals) = number(element)?;
+        Ok(Self { digits, decimals, currency })
+    }
+
+    /// In the unit of [`exact_value`].
+    pub(super) fn exact_value(self) -> u128 {
+        scaled((self.digits, self.decimals))
     }
 
     /// In minor units of a currency with `scale` decimals. `None` if it would have to be rounded.
@@ -130,6 +124,34 @@ impl DecimalAmount {
 impl fmt::Display for DecimalAmount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}e-{} {}", self.digits, self.decimals, self.currency)
+    }
+}
+
+/// A number in units of the last decimal that an amount can have.
+pub(super) fn exact_value(element: &Element) -> Result<u128, Invalid> {
+    number(element).map(scaled)
+}
+
+fn scaled((digits, decimals): (u64, u32)) -> u128 {
+    u128::from(digits) * 10_u128.pow(DECIMALS_MAX - decimals)
+}
+
+/// The digits of a number, and how many of them are decimals.
+fn number(element: &Element) -> Result<(u64, u32), Invalid> {
+    let text = element.text.trim_ascii();
+    let text = text.strip_prefix('+').unwrap_or(text);
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let digits = format!("0{whole}{fraction}");
+    let is_number = text.contains(|it: char| it.is_ascii_digit())
+        && digits.bytes().all(|it| it.is_ascii_digit())
+        && digits.trim_start_matches('0').len() <= DIGITS_MAX;
+    match (digits.parse(), u32::try_from(fraction.len())) {
+        (Ok(digits), Ok(decimals @ ..=DECIMALS_MAX)) if is_number => Ok((digits, decimals)),
+        _ => Err(Invalid(format!(
+            "{} must have a number of at most 18 digits and 5 decimals, such as 20.00",
+            element.name
+        ))),
     }
 }
 

@@ -5,6 +5,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 use tributary_client::{OutcomeCode, PaymentId, TimeMs};
 
+use super::conditions::TOTALS;
 use super::document::{Document, Kind, Writer, new_id, write_id_and_time};
 use super::element::{Element, Invalid};
 use super::fields::{
@@ -13,8 +14,8 @@ use super::fields::{
 
 /// A large header must not be multiplied by the transactions.
 const ALL_FORWARDED_BYTES_MAX: usize = 8 << 20;
-/// Sums in a header, which do not hold for one of its transactions.
-const TOTALS: [&str; 3] = ["CtrlSum", "TtlIntrBkSttlmAmt", "TtlRtrdIntrBkSttlmAmt"];
+/// The fields that say what a transaction is for.
+const PURPOSE: [&str; 5] = ["RmtInf", "Purp", "UltmtDbtr", "UltmtCdtr", "RtrRsnInf"];
 
 /// One transaction of a pacs.008 or a pacs.004.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,7 +75,7 @@ pub struct Rejection {
 impl Document {
     /// The transactions of a pacs.008 or a pacs.004.
     pub fn orders(&self) -> Result<Vec<Order>, Invalid> {
-        let name = if self.kind == Kind::Return { "TxInf" } else { "CdtTrfTxInf" };
+        let name = self.transaction_name();
         let (header, all) = (self.message.get("GrpHdr")?, self.transactions(name)?);
         if header.required("NbOfTxs", ID_MAX)?.parse() != Ok(all.len()) {
             return Err(Invalid(format!("NbOfTxs differs from the {} {name}", all.len())));
@@ -93,6 +94,10 @@ impl Document {
             orders.push(order);
         }
         Ok(orders)
+    }
+
+    pub(super) fn transaction_name(&self) -> &'static str {
+        if self.kind == Kind::Return { "TxInf" } else { "CdtTrfTxInf" }
     }
 
     fn order(&self, header: &Element, transaction: &Element) -> Result<Order, Invalid> {
@@ -137,8 +142,48 @@ impl Document {
                 }
             }
         }
-        Self { kind: self.kind, message: Element { children, ..Element::default() } }
+        let message = Element { children, ..Element::default() };
+        Self { kind: self.kind, message, envelope: Element::default() }
     }
+}
+
+impl Order {
+    /// Whether this is a retry of an order with the same UETR, `RtrId`, accounts and amount. `forwarded` is that
+    /// order's message, unless it is erased.
+    pub fn repeats(&self, first: &Original, forwarded: Option<&str>) -> Result<bool, Invalid> {
+        let own = &self.original;
+        let has_same_ids = if own.lacks_return_id() {
+            own.message_id == first.message_id
+        } else if own.is_return {
+            return Ok(true);
+        } else {
+            own.transfer_ids() == first.transfer_ids()
+        };
+        match forwarded.filter(|it| has_same_ids && *it != self.forwarded) {
+            Some(first) => Ok(purpose(first)? == purpose(&self.forwarded)?),
+            None => Ok(has_same_ids),
+        }
+    }
+}
+
+impl Original {
+    pub const fn lacks_return_id(&self) -> bool {
+        self.is_return && self.instruction_id.is_none()
+    }
+
+    /// A retry can be a new instruction, so `InstrId` counts only if the transfer has no other id.
+    fn transfer_ids(&self) -> [Option<&str>; 3] {
+        let end_to_end = self.end_to_end_id.as_deref().filter(|it| *it != "NOTPROVIDED");
+        let transaction = self.transaction_id.as_deref();
+        let has_no_other = end_to_end.or(transaction).is_none();
+        [end_to_end, transaction, self.instruction_id.as_deref().filter(|_| has_no_other)]
+    }
+}
+
+fn purpose(forwarded: &str) -> Result<Vec<Element>, Invalid> {
+    let document = Document::read_forwarded(forwarded)?;
+    let transaction = document.message.get(document.transaction_name())?;
+    Ok(PURPOSE.iter().flat_map(|name| transaction.all(name)).cloned().collect())
 }
 
 impl TransferParties {

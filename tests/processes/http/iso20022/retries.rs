@@ -1,0 +1,123 @@
+//! Retries and look-alikes of orders, while a gateway of release 0.3 shares the database.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::json;
+use tributary_client::wall_clock;
+use tributary_reports::times::{DAY_MS, iso};
+
+use super::messages::{Transfer, give_back, transfers};
+use super::{ALPHA, BRAVO, Bank, all, to_bob};
+use crate::cluster::{Cluster, scratch};
+use crate::versions::release::{Programs, THIRD};
+
+pub fn no_version_pays_twice(cluster: &Cluster) {
+    let scratch = scratch();
+    let Some(released) = Programs::released(THIRD, scratch.path()) else { return };
+    let (alpha, bravo) =
+        (Bank::start(cluster, "alpha", ALPHA), Bank::start(cluster, "bravo", BRAVO));
+    alpha.open("customers", "dan", None, 10_400);
+    bravo.open("customers", "cat", Some("Roberta Miller"), 0);
+    assert_eq!(alpha.status_of(&transfers(&[to_cat(30, "100")])), "ACSC");
+    bravo.take("pacs.008", 30);
+    drop(bravo);
+    let (database, backup) =
+        (cluster.path().join("institutions/bravo/database"), scratch.path().join("backup"));
+    copy(&database, &backup);
+
+    let bravo = Bank::start(cluster, "bravo", BRAVO);
+    conditions_stop_only_new_orders(&alpha.second_gateway(&released), &alpha);
+    each_amount_returns_once(&bravo.second_gateway(&released), &bravo);
+    let paid =
+        [("f", "60"), ("c", "5"), ("a", "10")].map(|(message, amount)| unnamed(message, amount));
+    let payments =
+        |bank: &Bank| paid.each_ref().map(|it| all(&bank.answer_to(it), "ClrSysRef")[0].to_owned());
+    let first = payments(&bravo);
+
+    // The restored database has the transfer but no return, and the retries come in another order.
+    drop(bravo);
+    fs::remove_dir_all(&database).unwrap();
+    copy(&backup, &database);
+    assert_eq!(payments(&Bank::start(cluster, "bravo", BRAVO)), first);
+    alpha.has("dan", 8_700);
+}
+
+fn conditions_stop_only_new_orders(old: &Bank, new: &Bank) {
+    let order = |number| transfers(&[to_cat(number, "1")]);
+    let date = format!(
+        "<IntrBkSttlmDt>{}</IntrBkSttlmDt><ChrgBr>",
+        &iso(wall_clock().plus_ms(20 * DAY_MS))[..10]
+    );
+    let early = |number| order(number).replace("<ChrgBr>", &date);
+    let miscounted = |number| order(number).replace("</NbOfTxs>", "</NbOfTxs><CtrlSum>9</CtrlSum>");
+    let copied =
+        |number| format!("<e><AppHdr><CpyDplct>COPY</CpyDplct></AppHdr>{}</e>", order(number));
+    for xml in [early(31), miscounted(32), copied(33)] {
+        let replies = [old, new].map(|it| it.post_xml(&xml, "wait=60").text);
+        assert_eq!(all(&replies[1], "ClrSysRef"), [all(&replies[0], "ClrSysRef")[0]]);
+    }
+    assert_eq!([new, old].map(|it| it.status_of(&early(34))), ["RJCT DT01"; 2]);
+    for xml in [miscounted(35), copied(35)] {
+        new.post_xml(&xml, "wait=60").has_problem(400, "invalid_request");
+    }
+    assert_eq!(new.status_of(&transfers(&[to_cat(35, "1"); 2])), "ACSC RJCT AM05");
+    for (from, to, status) in
+        [(">e31<", ">other<", "RJCT AM05"), ("rent", "gift", "RJCT AM05"), (">m1<", ">m2<", "ACSC")]
+    {
+        assert_eq!(new.status_of(&order(31).replace(from, to)), status, "{to}");
+    }
+    new.has("dan", 0);
+}
+
+fn each_amount_returns_once(old: &Bank, new: &Bank) {
+    let check = |rows: &[(&Bank, &str, &str, &str)]| {
+        for (bank, message, amount, status) in rows {
+            assert_eq!(bank.status_of(&unnamed(message, amount)), *status, "{message}");
+        }
+    };
+    let transfer = |payer: &str, payee: &str| {
+        let body = json!({"kind": "transfer", "payer": payer, "payee": payee, "amount": "5000", "currency": "GBP"});
+        new.api.pay("savings", &body).is(201, &json!({}));
+    };
+    new.open("customers", "savings", None, 0);
+    transfer("cat", "savings");
+    check(&[
+        (old, "a", "10", "ACSC"),
+        (new, "a", "10", "ACSC"),
+        (new, "b", "10", "RJCT AM05"),
+        (new, "c", "5", "ACSC"),
+        (old, "c", "5", "RJCT AM05"),
+        (new, "e", "60", "RJCT AM04"),
+    ]);
+    transfer("savings", "cat");
+    check(&[
+        (new, "e", "60", "RJCT AM04"),
+        (new, "f", "60", "ACSC"),
+        (new, "g", "60", "RJCT AM05"),
+    ]);
+    let mut statuses = std::thread::scope(|scope| {
+        let racing =
+            ["h", "i", "j"].map(|it| scope.spawn(move || new.status_of(&unnamed(it, "2"))));
+        racing.map(|it| it.join().unwrap())
+    });
+    statuses.sort();
+    assert_eq!(statuses, ["ACSC", "RJCT AM05", "RJCT AM05"]);
+    assert_eq!(new.status_of(&give_back(30, "named", "10")), "ACSC");
+}
+
+fn to_cat(number: u32, amount: &'static str) -> Transfer {
+    Transfer { debtor: "dan", creditor: "cat", ..to_bob(number, amount) }
+}
+
+/// A return without a `RtrId`, in a message with this `MsgId`.
+fn unnamed(message: &str, amount: &str) -> String {
+    give_back(30, "", amount)
+        .replace("<RtrId></RtrId>", "")
+        .replace(">m1<", &format!(">{message}<"))
+}
+
+fn copy(from: &Path, to: &Path) {
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+}
