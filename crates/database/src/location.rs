@@ -1,5 +1,8 @@
 //! Where a directory's database is. Command line and gateway read this from the same file.
 
+mod tls;
+pub(crate) mod tunnel;
+
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, io};
 
@@ -33,7 +36,6 @@ const PARAMETERS: [&str; 12] = [
     "application_name",
     "options",
 ];
-const FILE_PARAMETERS: [&str; 3] = ["sslrootcert", "sslcert", "sslkey"];
 
 /// `database.toml`, beside `client.toml`, tells the command line and the gateway where the
 /// institution's database is. Environment variables and `--set` do not apply to it.
@@ -100,7 +102,7 @@ impl Location {
     pub(crate) fn options(&self) -> Result<AnyConnectOptions> {
         let Some(options) = &self.postgres else { return sqlite_options(&self.sqlite_file()) };
         // The error of sqlx would not name the file.
-        for (_, path) in tls_files(options) {
+        for (_, path) in tls::files(options) {
             fs::File::open(&path).map_err(at(&path))?;
         }
         Ok(options.clone())
@@ -151,32 +153,8 @@ fn parse_url(text: &str) -> Result<AnyConnectOptions, String> {
     if url.query_pairs().any(|(name, _)| !PARAMETERS.contains(&&*name)) {
         return Err(format!("the URL may only have the parameters {}", PARAMETERS.join(", ")));
     }
-    check_tls(&options)?;
+    tls::check(&options)?;
     Ok(options.disable_statement_logging())
-}
-
-fn check_tls(options: &AnyConnectOptions) -> Result<(), String> {
-    // Commands and the gateway run in different directories.
-    if let Some((name, _)) = tls_files(options).find(|(_, path)| path.is_relative()) {
-        return Err(format!("{name} in the URL must be an absolute path"));
-    }
-    // psql checks the CA also with `require`, but sqlx would accept any server.
-    let verifies = parameter(options, "sslmode").is_some_and(|it| it.starts_with("verify-"));
-    if parameter(options, "sslrootcert").is_some() && !verifies {
-        return Err("sslrootcert needs sslmode=verify-full, or no certificate is checked".into());
-    }
-    Ok(())
-}
-
-fn tls_files(options: &AnyConnectOptions) -> impl Iterator<Item = (&'static str, PathBuf)> {
-    FILE_PARAMETERS
-        .into_iter()
-        .filter_map(move |name| Some((name, parameter(options, name)?.into())))
-}
-
-fn parameter(options: &AnyConnectOptions, name: &str) -> Option<String> {
-    let values = options.database_url.query_pairs().filter(|it| it.0 == name);
-    values.last().map(|it| it.1.into_owned())
 }
 
 fn default_folder(directory: &Path) -> PathBuf {

@@ -11,6 +11,7 @@ use sqlx::{AnyConnection, Connection as _, Executor as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{Result, within};
+use crate::location::tunnel;
 
 /// For a free connection, and again for each statement.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -83,7 +84,7 @@ pub(crate) async fn connect(
     settings: &'static str,
 ) -> Result<AnyConnection> {
     sqlx::any::install_default_drivers();
-    let mut connection = within(WAIT_MAX, AnyConnection::connect_with(options)).await??;
+    let mut connection = within(WAIT_MAX, tunnel::connect(options)).await??;
     within(WAIT_MAX, connection.execute(settings)).await??;
     Ok(connection)
 }

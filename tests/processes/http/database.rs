@@ -1,5 +1,7 @@
 //! The database as its operator sees it: a move from two machines, an outage, backup and restore.
 
+mod tls;
+
 use std::fs;
 use std::time::Duration;
 
@@ -73,6 +75,7 @@ fn the_database_is_moved_watched_and_restored() {
     postgres.query("DROP SCHEMA public CASCADE; CREATE SCHEMA public");
     move_in(&merged);
     assert_eq!(postgres.query("SELECT count(*) FROM payment_metadata"), "1");
+    tls::only_the_named_ca_counts(&cluster, &postgres);
 
     let mut api = watched_gateway(&cluster);
     api.key = revoked;

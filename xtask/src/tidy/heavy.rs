@@ -16,7 +16,7 @@ const OWNERS: [(&str, &[&str]); 12] = [
     ("object_store", &["tributary-objects"]),
     ("reqwest", &["tributary-objects"]),
     ("rustls", &["tributary-transport", "tributary-objects"]),
-    ("tokio-rustls", &["tributary-gateway", "tributary-tests"]),
+    ("tokio-rustls", &["tributary-database", "tributary-gateway", "tributary-tests"]),
     ("rcgen", &["tributary-transport"]),
     ("raft", &["tributary-replica", "tributary-storage"]),
     ("protobuf", &["tributary-replica", "tributary-storage"]),
