@@ -1,5 +1,7 @@
 //! The gateway as a service: what it tells its operators, and SIGHUP.
 
+mod proxy;
+
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::net::TcpStream;

@@ -5,6 +5,8 @@ use std::os::unix::fs::{MetadataExt as _, chown};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use sqlx::Connection as _;
+use sqlx::migrate::Migrate as _;
 use tributary_database::{Database, Location, Owner};
 use tributary_types::{Hash, InstitutionId};
 
@@ -57,6 +59,26 @@ async fn a_handle_outlives_a_crash_and_a_newer_migration() {
     let error = db.back_up(&directory.path().join("backup")).await.unwrap_err();
     assert!(error.to_string().contains("newer version"), "{error}");
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
+}
+
+#[tokio::test]
+async fn a_client_that_keeps_the_migration_lock_delays_only_a_migration() {
+    let Some(postgres) = crate::postgres() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let new = || Database::at(Location::new(directory.path(), Some(&postgres.url())).unwrap());
+    let mut vanished = sqlx::PgConnection::connect(&postgres.url()).await.unwrap();
+    vanished.lock().await.unwrap();
+    let db = new();
+    let gives_reason = async {
+        while !db.check().await.unwrap_err().to_string().contains("another session holds a lock") {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(50), gives_reason).await.unwrap();
+    vanished.unlock().await.unwrap();
+    new().check().await.unwrap();
+    vanished.lock().await.unwrap();
+    new().check().await.unwrap();
 }
 
 #[tokio::test]
