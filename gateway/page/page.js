@@ -30,7 +30,7 @@ function fieldList(schema) {
   return element("dl", {}, ...rows);
 }
 
-async function send(method, path, inputs, body) {
+async function send(method, path, inputs, body, mediaType) {
   const headers = { Authorization: `Bearer ${document.getElementById("key").value}` };
   const query = new URLSearchParams();
   for (const [{ name, in: place }, { value }] of inputs.filter(([, input]) => input.value)) {
@@ -38,7 +38,7 @@ async function send(method, path, inputs, body) {
     else if (place === "query") query.set(name, value);
     else headers[name] = value;
   }
-  if (body) headers["Content-Type"] = "application/json";
+  if (body) headers["Content-Type"] = mediaType;
   const reply = await fetch(`${path}?${query}`, { method, headers, body: body?.value });
   const text = await reply.text();
   const isJson = reply.headers.get("Content-Type")?.includes("json");
@@ -53,16 +53,18 @@ function form(method, path, operation) {
   const labels = inputs.map(([it, input]) =>
     element("label", {}, it.name, element("small", {}, ...withCode(it.description)), input),
   );
-  const declared = operation.requestBody?.content["application/json"].schema;
-  const schema = declared && resolved(declared);
-  const body = schema && element("textarea", { rows: 8, value: JSON.stringify(example(schema), null, 2) });
+  const [mediaType, content] = Object.entries(operation.requestBody?.content ?? {})[0] ?? [];
+  const schema = content && resolved(content.schema ?? {});
+  const value = mediaType === "application/json" ? JSON.stringify(example(schema), null, 2) : "";
+  const body = schema && element("textarea", { rows: 8, value });
   const result = element("pre", { ariaLive: "polite" });
   const onsubmit = async (event) => {
     event.preventDefault();
     result.textContent = "…";
-    result.textContent = await send(method, path, inputs, body).catch((error) => `No answer: ${error.message}`);
+    const sent = send(method, path, inputs, body, mediaType);
+    result.textContent = await sent.catch((error) => `No answer: ${error.message}`);
   };
-  const bodyParts = schema ? [element("label", {}, "Body", body), fieldList(schema)] : [];
+  const bodyParts = schema ? [element("label", {}, "Body", element("small", {}, mediaType), body), fieldList(schema)] : [];
   return element("form", { onsubmit }, ...labels, ...bodyParts, element("button", {}, "Send"), result);
 }
 
