@@ -80,6 +80,7 @@ impl Queries {
         Ok(Answer { chain: chain.chain, height: as_of.height, time: as_of.time, value })
     }
 
+    /// `chain::evaluate` answers the queries without an arm from the state. Its match has no wildcard.
     async fn read(
         &self,
         chain: &ChainHandle,
@@ -147,7 +148,6 @@ impl Queries {
             Query::ProveTopology => prove::topology(self, chain).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
-            // `chain::evaluate` answers the rest from the state. Its match has no wildcard.
             query => state(chain, StateRead::State(query)).await?,
         })
     }
