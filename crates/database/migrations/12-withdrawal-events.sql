@@ -4,8 +4,8 @@ ALTER TABLE withdrawals ADD COLUMN refused BIGINT;
 ALTER TABLE withdrawals ADD COLUMN checked BIGINT NOT NULL DEFAULT 0;
 -- The last step that has its event.
 ALTER TABLE withdrawals ADD COLUMN published BIGINT NOT NULL DEFAULT 0;
-CREATE INDEX withdrawals_by_payment ON withdrawals (payment);
-CREATE INDEX withdrawals_by_return ON withdrawals (return_payment);
+CREATE INDEX withdrawals_by_payment ON withdrawals (payment) WHERE payment IS NOT NULL;
+CREATE INDEX withdrawals_by_return ON withdrawals (return_payment) WHERE return_payment IS NOT NULL;
 CREATE INDEX withdrawals_unconfirmed ON withdrawals (account) WHERE
     (state IS NOT NULL AND payment IS NULL OR is_returning = 1 AND return_payment IS NULL);
 CREATE INDEX withdrawals_unpublished ON withdrawals (requested) WHERE

@@ -210,7 +210,7 @@ fn pages_have_each_payment_once_while_new_ones_come_and_the_payer_moves() {
     assert!(listed(&api, "merchant=shop&from=2999-01-01T00:00:00Z", || ()).is_empty());
     let csv = api.get("/v1/payments?merchant=shop&format=csv").text;
     assert!(
-        csv.starts_with("id,time,status,") && csv.ends_with(",1,GBP,'=1+1,,,,'=1+1,,,,,,\n"),
+        csv.starts_with("id,time,status,") && csv.ends_with(",1,GBP,'=1+1,,,,'=1+1,,,,,,,\n"),
         "{csv}"
     );
 
