@@ -68,6 +68,10 @@ fn paypal_pays_only_rows_that_have_moved_money() {
         ("Chargeback Fee", "Completed", "-7.00", "ignored"),
         ("Hold on Balance for Dispute Investigation", "Denied", "-7.00", "ignored"),
         ("Reversal of General Account Hold", "Completed", "7.00", "ignored"),
+        ("Auction Payment Received", "Completed", "7.00", "+700"),
+        ("Recurring Payment Sent", "Completed", "-7.00", "ignored"),
+        ("Recurring Payment Sent", "Completed", "7.00", "Type: no rule of the map fits"),
+        ("Charge From Debit Card", "Completed", "7.00", "ignored"),
         ("General Credit Card Deposit", "Completed", "7.00", "ignored"),
     ] {
         let file = format!("{PAYPAL}02/03/2026,10:00:00,Ann,{kind},{status},USD,{amount},1");
