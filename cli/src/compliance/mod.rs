@@ -2,6 +2,7 @@
 
 pub mod alerts;
 pub mod hits;
+mod name_columns;
 mod names_file;
 pub mod screen;
 

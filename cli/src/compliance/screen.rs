@@ -15,7 +15,7 @@ use tributary_screening::{
     LIST_BYTES_MAX, List, Match, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN,
 };
 
-use super::names_file::{NamesFile, Subject, plain};
+use super::names_file::{FileOptions, NamesFile, Subject, plain, words};
 use super::{ACTOR, hits};
 use crate::exit::tell;
 use crate::output::Format;
@@ -29,7 +29,7 @@ const WARNINGS_MAX: u64 = 20;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("names").required(true))]
 pub struct ScreenArguments {
-    /// A CSV file of customers, in UTF-8 and with a header.
+    /// A CSV file of customers, with a header.
     #[arg(group = "names")]
     file: Option<PathBuf>,
     /// Screen this one name.
@@ -47,12 +47,8 @@ pub struct ScreenArguments {
     /// The lowest score of a hit, from 60 to 100.
     #[arg(long, default_value_t = THRESHOLD_DEFAULT, value_parser = clap::value_parser!(u8).range(i64::from(THRESHOLD_MIN)..=100))]
     threshold: u8,
-    /// The file's column of names. By default display_name, full_name or name.
-    #[arg(long, value_name = "TITLE", requires = "file")]
-    name_column: Option<String>,
-    /// The file's column that tells customers apart. By default id, customer or account.
-    #[arg(long, value_name = "TITLE", requires = "file")]
-    id_column: Option<String>,
+    #[command(flatten)]
+    file_options: FileOptions,
     /// Only print the hits, dismissed ones too. For a file or a name, that needs no cluster.
     #[arg(long)]
     no_queue: bool,
@@ -76,17 +72,23 @@ pub async fn run(
     let root = (arguments.customers || !arguments.no_queue).then(root);
     let database = root.as_deref().map(crate::database::open).transpose()?;
     let list = read_list(arguments)?;
+    if !list.has_end_marks() {
+        tell("warning: the list lacks OFAC's end mark, so check the count of listed names.");
+    }
     let queue = database.as_ref().filter(|_| !arguments.no_queue);
     let (screener, threshold, began) = (Screener::new(&list), arguments.threshold, wall_clock());
     let mut run =
         Run { screener, threshold, queue, began, hits: Vec::new(), screened: 0, skipped: 0 };
+    let mut encoding = Ok(());
     if let Some(path) = &arguments.file {
         let place = || format!("cannot read {}", path.display());
-        let (name, id) = (arguments.name_column.as_deref(), arguments.id_column.as_deref());
-        let mut file = NamesFile::open(path, name, id).with_context(place)?;
+        let source = File::open(path).with_context(place)?;
+        let mut file = NamesFile::new(source, &arguments.file_options).with_context(place)?;
+        tell(&format!("Names are read from {}. --name-column chooses others.", file.columns()));
         while let batch @ [_, ..] = &file.next_batch(BATCH_NAMES).with_context(place)?[..] {
             run.screen(batch).await?;
         }
+        encoding = file.check_encoding().with_context(|| path.display().to_string());
     } else if let Some(name) = &arguments.name {
         run.screen(&[Subject { profile: None, customer: None, name: plain(name), line: None }])
             .await?;
@@ -94,7 +96,7 @@ pub async fn run(
         crate::names::customers::take_over(&root, database).await?;
         run.screen_stored(database).await?;
     }
-    run.finish(&list, format).await
+    encoding.and(run.finish(&list, format).await)
 }
 
 fn read_list(arguments: &ScreenArguments) -> Result<List> {
@@ -115,16 +117,23 @@ fn read_list(arguments: &ScreenArguments) -> Result<List> {
 
 impl Run<'_> {
     async fn screen_stored(&mut self, database: &Database) -> Result<()> {
+        let mut nameless = 0;
         for class in [AccountClass::User, AccountClass::Hf] {
             let mut after = None;
             loop {
                 let page =
                     database.search_profiles(class, &Filter::default(), after, BATCH_NAMES).await?;
-                let subjects: Vec<_> = page.found.iter().filter_map(subject_of).collect();
-                self.screen(&subjects).await?;
+                let subjects: Vec<_> = page.found.iter().map(subjects_of).collect();
+                nameless += subjects.iter().filter(|it| it.is_empty()).count();
+                self.screen(&Vec::from_iter(subjects.into_iter().flatten())).await?;
                 let Some(next) = page.next else { break };
                 after = Some(next);
             }
+        }
+        if nameless > 0 {
+            tell(&format!(
+                "warning: {nameless} accounts are not screened: their names are unknown."
+            ));
         }
         Ok(())
     }
@@ -201,14 +210,29 @@ impl Run<'_> {
     }
 }
 
-/// `None` if the profile has no name, or only the hash of one.
-fn subject_of((key, profile): &(ProfileKey, Profile)) -> Option<Subject> {
-    let has_text = profile.display_name.is_some() || profile.name_text.is_some();
-    let name =
-        profile.label().filter(|_| has_text || profile.name.is_some_and(|it| !is_derived(&it)))?;
+/// Empty if the profile has no name, or only the hash of one.
+fn subjects_of((key, profile): &(ProfileKey, Profile)) -> Vec<Subject> {
+    let has_text = profile.name_text.is_some() || profile.name.is_some_and(|it| !is_derived(&it));
+    let account = profile.name_as_sent().filter(|_| has_text);
     let customer =
         profile.name.map(|it| it.to_string()).or_else(|| profile.id.map(|it| it.to_string()));
-    Some(Subject { profile: Some(*key), customer, name: plain(name), line: None })
+    let subject = |name| Subject {
+        profile: Some(*key),
+        customer: customer.clone(),
+        name: plain(name),
+        line: None,
+    };
+    stored_names(profile.display_name.as_deref(), account).into_iter().map(subject).collect()
+}
+
+/// A display name can be a nickname, so an account name of several words is screened as well.
+fn stored_names<'a>(display: Option<&'a str>, account: Option<&'a str>) -> Vec<&'a str> {
+    let is_further = |name: &&str| {
+        let own = words(name);
+        let count = own.iter().filter(|it| it.chars().all(char::is_alphabetic)).count();
+        display.is_none_or(|it| count > 1 && own != words(it))
+    };
+    display.into_iter().chain(account.filter(is_further)).collect()
 }
 
 fn hit(subject: &Subject, Match { entry, listed_name, score }: &Match<'_>, found: TimeMs) -> Hit {
@@ -230,5 +254,18 @@ fn hit(subject: &Subject, Match { entry, listed_name, score }: &Match<'_>, found
         found,
         state: HitState::Open,
         decision: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_nickname_does_not_hide_the_account_name() {
+        assert_eq!(stored_names(Some("bo60"), Some("Bo Lind")), ["bo60", "Bo Lind"]);
+        assert_eq!(stored_names(Some("Bo Lind"), Some("bo-lind")), ["Bo Lind"]);
+        assert_eq!(stored_names(Some("Bo Lind"), Some("customer-7")), ["Bo Lind"]);
+        assert_eq!(stored_names(None, Some("bo")), ["bo"]);
     }
 }

@@ -1,11 +1,13 @@
 //! Reads `sdn.csv` and `alt.csv` as OFAC publishes them.
 //!
 //! The files have no header, write `-0- ` for an empty field, and end with the byte 0x1A. A row that
-//! cannot be read is an error, because a list with gaps would clear the people in them.
+//! cannot be read is an error, and so is a truncated file, because a list with gaps would clear the
+//! people in them.
 
 use std::collections::BTreeMap;
 
 use thiserror::Error;
+use tributary_csv::{ByteRecord, LineError, Start, Text};
 
 use crate::name::{Name, NameError};
 
@@ -17,11 +19,14 @@ const ENTRY_FIELDS: usize = 12;
 const ALIAS_FIELDS: usize = 5;
 const EMPTY: &str = "-0-";
 const END_OF_FILE: u8 = 0x1a;
+const TRUNCATED: &str = "so it seems truncated: download it again. If you know that it is \
+                         complete, mark its end with `printf '\\032' >> FILE`";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct List {
     entries: BTreeMap<u32, Entry>,
     name_count: usize,
+    has_end_marks: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,11 +59,17 @@ pub enum ListError {
     Row { row: usize, reason: String },
 }
 
+impl From<LineError> for ListError {
+    fn from(LineError { line, reason }: LineError) -> Self {
+        Self::Row { row: line as usize, reason }
+    }
+}
+
 impl List {
     /// From the bytes of `sdn.csv`.
     pub fn parse(sdn: &[u8]) -> Result<Self, ListError> {
-        let mut list = Self { entries: BTreeMap::new(), name_count: 0 };
-        for_each_row(sdn, ("sdn.csv", ENTRY_FIELDS), |number, fields| {
+        let mut list = Self { entries: BTreeMap::new(), name_count: 0, has_end_marks: false };
+        list.has_end_marks = for_each_row(sdn, ("sdn.csv", ENTRY_FIELDS), |number, fields| {
             let kind = match fields[2].to_ascii_lowercase().as_str() {
                 "individual" => Kind::Person,
                 "vessel" => Kind::Vessel,
@@ -77,7 +88,7 @@ impl List {
 
     /// Adds the bytes of `alt.csv`.
     pub fn with_aliases(mut self, alt: &[u8]) -> Result<Self, ListError> {
-        for_each_row(alt, ("alt.csv", ALIAS_FIELDS), |number, fields| {
+        self.has_end_marks &= for_each_row(alt, ("alt.csv", ALIAS_FIELDS), |number, fields| {
             self.add_name(number, &fields[3])
         })?;
         Ok(self)
@@ -90,6 +101,12 @@ impl List {
     #[must_use]
     pub const fn name_count(&self) -> usize {
         self.name_count
+    }
+
+    /// A file that OFAC has not written may lack the end mark. Nothing then proves it complete.
+    #[must_use]
+    pub const fn has_end_marks(&self) -> bool {
+        self.has_end_marks
     }
 
     fn add_name(&mut self, number: u32, name: &str) -> Result<(), String> {
@@ -128,34 +145,55 @@ impl Kind {
     }
 }
 
-/// `take` gets the entry's number and all fields.
+/// `take` gets the entry's number and all fields. Returns whether the file has its end mark.
 fn for_each_row(
     bytes: &[u8],
     (file, field_count): (&str, usize),
     mut take: impl FnMut(u32, &[String]) -> Result<(), String>,
-) -> Result<(), ListError> {
+) -> Result<bool, ListError> {
     if bytes.len() > LIST_BYTES_MAX {
         return Err(ListError::TooLarge);
     }
-    let bytes = bytes.trim_ascii_end();
-    let bytes = bytes.strip_suffix(&[END_OF_FILE]).unwrap_or(bytes);
-    let reader = csv::ReaderBuilder::new().has_headers(false).flexible(true).from_reader(bytes);
-    let mut result = Err(ListError::Empty);
-    for (row, record) in (1..).zip(reader.into_byte_records()) {
-        let wrong = |reason: String| ListError::Row { row, reason };
-        let record = record.map_err(|error| wrong(error.to_string()))?;
-        let fields: Vec<_> = record.iter().map(text_of).collect();
-        if fields.len() != field_count {
-            let found = fields.len();
+    let text = Text::new(bytes, None).map_err(|error| LineError::at(1, error.to_string()))?;
+    if let Some(reason) = text.other_format() {
+        return Err(LineError::at(1, format!("{reason}: use OFAC's {file}")).into());
+    }
+    // A line above the first complete row may be a damaged entry, so it is not skipped.
+    let first = text.find_header(&mut |_, cells| cells.len() == field_count);
+    let start =
+        first.filter(|it| it.above.is_empty()).map_or(Start::TOP_WITH_COMMAS, |it| it.start);
+    let (mut rows, mut record) = (text.rows(start), ByteRecord::new());
+    let (mut last_line, mut has_end_mark, mut is_from_ofac) = (None, false, None);
+    while let Some(line) = rows.read(&mut record)? {
+        let wrong = |reason: String| ListError::from(LineError { line, reason });
+        let content = record.as_slice().trim_ascii();
+        has_end_mark = content.last().map_or(has_end_mark, |byte| *byte == END_OF_FILE);
+        if matches!(content, [] | [END_OF_FILE]) {
+            continue;
+        }
+        rows.check_stray_marks(line, &record)?;
+        if rows.lacks_line_break() && !has_end_mark {
+            return Err(wrong(format!("the file ends within this row, {TRUNCATED}")));
+        }
+        let found = record.len();
+        if found != field_count {
             return Err(wrong(format!(
                 "it has {found} fields, and OFAC's {file} has {field_count}"
             )));
         }
+        // OFAC leaves no field empty, and writes a blank after `-0-`.
+        is_from_ofac.get_or_insert_with(|| record.iter().all(|it| !matches!(it, b"" | b"-0-")));
+        let fields: Vec<_> = record.iter().map(text_of).collect();
         let number = fields[0].parse().map_err(|_| wrong("it begins with no number".to_owned()))?;
         take(number, &fields).map_err(wrong)?;
-        result = Ok(());
+        last_line = Some(line);
     }
-    result
+    let line = last_line.ok_or(ListError::Empty)?;
+    if is_from_ofac == Some(true) && !has_end_mark {
+        let reason = format!("OFAC's end mark 0x1A is missing after this row, {TRUNCATED}");
+        return Err(LineError { line, reason }.into());
+    }
+    Ok(has_end_mark)
 }
 
 /// A field that is not UTF-8 is read as Latin-1. Control characters become blanks.

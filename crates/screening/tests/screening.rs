@@ -71,10 +71,32 @@ fn a_wrong_file_is_refused_and_a_changed_entry_has_another_fingerprint() {
     assert_eq!(error(List::parse(b"\x1a")), "it has no rows");
     assert_eq!(error(List::parse(ALT)), "row 1: it has 5 fields, and OFAC's sdn.csv has 12");
     assert!(error(List::parse(&SDN[..SDN.len() - 30])).starts_with("row 2"));
-    assert!(error(list.clone().with_aliases(b"8,1,aka,X,-0-")).contains("no entry 8"));
+    assert!(error(list.clone().with_aliases(b"8,1,aka,X,-0-\n")).contains("no entry 8"));
     let fingerprints = |list: &List| Vec::from_iter(list.entries().map(|it| it.fingerprint()));
     let (before, after) = (fingerprints(&list), fingerprints(&list.with_aliases(ALT).unwrap()));
     assert!(before[0] != after[0] && before[1] == after[1]);
+}
+
+#[test]
+fn a_wrong_file_is_one_that_is_cut_anywhere_but_not_one_that_was_saved_again() {
+    let list = List::parse(SDN).unwrap();
+    assert!(list.has_end_marks());
+    assert!((0..SDN.len()).all(|end| List::parse(&SDN[..end]).is_err()));
+    assert!((0..ALT.len()).all(|end| list.clone().with_aliases(&ALT[..end]).is_err()));
+    let saved = "\u{feff}7;1;aka;MANSUR, Muhammad Karim;-0- \n\x1a;;;;\n;;;;\n";
+    let whole = list.clone().with_aliases(ALT).unwrap();
+    assert_eq!(list.clone().with_aliases(saved.as_bytes()), Ok(whole));
+    assert!(!list.clone().with_aliases(b"7,1,aka,Own,\n").unwrap().has_end_marks());
+    for (file, error) in [
+        (&*",".repeat(2 << 20), "row 1: this row has more than"),
+        ("7,1,aka,Own,remar", "row 1: the file ends within this row"),
+        ("7,1,aka,A,\"x\n7,2,aka,B,y\"\n\x1a", "row 1: a cell in quotation marks"),
+        ("7,1,A\n7,2,aka,B,y\n\x1a", "row 1: it has 3 fields"),
+        ("<?xml version='1.0'?>", "row 1: this is XML"),
+    ] {
+        let found = list.clone().with_aliases(file.as_bytes()).unwrap_err().to_string();
+        assert!(found.starts_with(error), "{found}");
+    }
 }
 
 /// Prints precision and recall, and returns F1.
