@@ -41,7 +41,9 @@ static PRICES: LazyLock<PriceList> =
 pub(crate) fn rates_file(bytes: &[u8]) {
     let newest = match DayRates::select(bytes, None) {
         Err(RatesFileError::Line { line, .. }) => {
-            return assert!((1..=bytes.split(|it| *it == b'\n').count()).contains(&line));
+            return assert!(
+                (1..=bytes.split(|it| matches!(it, b'\r' | b'\n')).count()).contains(&line)
+            );
         }
         Err(_) => return,
         Ok(newest) => newest,
@@ -56,7 +58,11 @@ pub(crate) fn rates_file(bytes: &[u8]) {
 }
 
 pub(crate) fn rates_files() -> Vec<Vec<u8>> {
-    vec![RATES.into(), "\u{feff}Date, GBP, JPY, \r\n3 March 2026, 0.8, 160, \r\n".into()]
+    vec![
+        RATES.into(),
+        "Rates\ndate;GBP\n3.3.2026;\"0,8\"\n".into(),
+        "\u{feff}Date, GBP, JPY, \r\n3 March 2026, 0.8, 160, \r\n".into(),
+    ]
 }
 
 /// A quote has one text, and its request has the amounts that it shows.

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
-use tributary_client::market::{DayRates, RATES_FILE_BYTES_MAX, Rate};
+use tributary_client::market::{RATES_FILE_BYTES_MAX, Rate, SelectedRates};
 use tributary_client::{TimeMs, wall_clock};
 use tributary_reports::times::{DAY_MS, parse_start};
 use tributary_types::millis;
@@ -44,15 +44,21 @@ impl PriceOptions {
     }
 
     /// It blocks.
-    pub fn read(&self) -> Result<DayRates> {
+    pub fn read(&self) -> Result<SelectedRates> {
         let (mut bytes, path) = (Vec::new(), self.rates.display());
         File::open(&self.rates)
             .and_then(|it| it.take(RATES_FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes))
             .with_context(|| format!("cannot read {path}"))?;
-        let read = DayRates::select(&bytes, self.date).with_context(|| path.to_string())?;
+        let read = SelectedRates::read(&bytes, self.date).with_context(|| path.to_string())?;
+        ensure!(
+            !read.may_be_truncated,
+            "{path}: it ends without a line break, so its last rate may be truncated: if that is \
+             complete, add a line break"
+        );
+        let day = read.current.day;
         // A mistyped year would keep the rates young.
-        let has_begun = read.day <= wall_clock().plus_ms(DAY_MS);
-        ensure!(has_begun, "{path}: its rates are of {}, which is in the future", date(read.day));
+        let has_begun = day <= wall_clock().plus_ms(DAY_MS);
+        ensure!(has_begun, "{path}: its rates are of {}, which is in the future", date(day));
         Ok(read)
     }
 

@@ -1,6 +1,8 @@
 //! `dealer serve`: answers the messages to a dealer, and keeps its prices up to date.
 //!
-//! It stores nothing. So it can be killed at any time, and several processes with one key take turns.
+//! It stores no quotes. So it can be killed at any time, and several processes with one key take turns.
+
+mod limit;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -9,18 +11,19 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
-use tributary_client::market::{DayRates, Dealer, DealerError, PriceList, QUOTE_MS_MAX};
+use tributary_client::market::{Dealer, DealerError, PriceList, QUOTE_MS_MAX, SelectedRates};
 use tributary_client::messages::{Incoming, Reply, Subscription};
 use tributary_client::{Client, Signer};
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::{stop_signal, survive_hangups};
 use tributary_service::{Supervisor, runtime, telemetry};
 
+use self::limit::{ChangeLimit, CheckedRates, LimitOptions};
 use super::key::KeyOption;
 use super::prices::{FileVersion, PriceOptions, date};
 use crate::connect::connect;
@@ -39,12 +42,15 @@ const HELP: &[(&str, &str)] = &[
     ("tributary_dealer_answers_total", "Answers to questions for prices and quotes, by result."),
     ("tributary_dealer_prices", "Pairs of currencies that the dealer has a price for."),
     ("tributary_dealer_rates_timestamp_seconds", "When the day of the reference rates began."),
+    ("tributary_dealer_refused_rates", "Currencies whose rate has changed too much to be quoted."),
 ];
 
 #[derive(Debug, Args)]
 pub struct ServeArguments {
     #[command(flatten)]
     prices: PriceOptions,
+    #[command(flatten)]
+    limit: LimitOptions,
     #[command(flatten)]
     key: KeyOption,
     /// How long a quote lasts, at most 55m. A payer may let it expire, so a longer time needs a wider spread.
@@ -65,7 +71,8 @@ struct State {
     dealer: Dealer,
     /// Why the ledger no longer takes the dealer's quotes.
     unregistered: Option<DealerError>,
-    rates: DayRates,
+    file: SelectedRates,
+    checked: CheckedRates,
     prices: PriceList,
 }
 
@@ -83,9 +90,9 @@ pub fn main(root: &Path, arguments: &ServeArguments) -> ExitCode {
 
 async fn serve(root: &Path, arguments: &ServeArguments) -> Result<()> {
     let options = arguments.prices.clone();
-    let (version, rates) = (options.version(), options.read()?);
+    let (version, file) = (options.version(), options.read()?);
     let advice = |old| anyhow!("{old}: get newer ones, or give --any-age to try these");
-    options.check_age(rates.day).map_err(advice)?;
+    options.check_age(file.current.day).map_err(advice)?;
     let signer = Signer::open(&arguments.key.path(root))
         .context("cannot open the dealer's key, which `tributary dealer register` makes")?;
     let metrics = telemetry::install_metrics()?;
@@ -93,7 +100,11 @@ async fn serve(root: &Path, arguments: &ServeArguments) -> Result<()> {
     let client = connect(root).await?;
     let dealer = Dealer::read(&client, signer.clone(), arguments.quote_time).await?;
     let (topic, prices) = (dealer.id.topic(), PriceList::default());
-    let first = State { options, dealer, unregistered: None, rates, prices }.priced(None);
+    let mut limit = ChangeLimit::open(&arguments.limit, root.join(format!("{topic}.rates.json")))?;
+    let checked = limit.check(&file, dealer.accounts.keys());
+    ensure!(checked.refusals.is_empty(), "{}", checked.refusals.join("; "));
+    limit.store().await.unwrap_or_else(|problem| tracing::warn!("{problem}"));
+    let first = State { options, dealer, unregistered: None, file, checked, prices }.priced(None);
     let (updates, state) = watch::channel(Arc::new(first));
     let (supervisor, mut failures) = Supervisor::new();
     if let Some(device) = signer.device().cloned() {
@@ -120,7 +131,7 @@ async fn serve(root: &Path, arguments: &ServeArguments) -> Result<()> {
         biased;
         signal = stop_signal() => tracing::info!(signal = signal?, "stopping"),
         failure = failures.first() => return Err(failure.into()),
-        never = refresh(&client, &signer, arguments, version, updates) => match never {},
+        never = refresh(&client, &signer, arguments, version, limit, updates) => match never {},
         never = quoting => match never {},
     }
     drop(subscription);
@@ -165,6 +176,7 @@ async fn refresh(
     signer: &Signer,
     arguments: &ServeArguments,
     mut version: Option<FileVersion>,
+    mut limit: ChangeLimit,
     updates: watch::Sender<Arc<State>>,
 ) -> Infallible {
     let (client, mut told) = (client.with_deadline(READ_WAIT), Vec::new());
@@ -184,10 +196,14 @@ async fn refresh(
         let (options, found) = (next.options.clone(), next.options.version());
         if std::mem::replace(&mut version, found) != found || file_problem.is_some() {
             let read = spawn_blocking(move || options.read()).await.expect("reading never panics");
-            let failed = read.map(|rates| next.rates = rates).err();
+            let failed = read.map(|file| next.file = file).err();
             file_problem = failed.map(|it| format!("the last rates stay in use: {it:#}"));
         }
         problems.extend(file_problem.clone());
+        // If the jump is real, the last rate loses money too. So a refused currency has no price.
+        next.checked = limit.check(&next.file, next.dealer.accounts.keys());
+        problems.extend(next.checked.refusals.clone());
+        problems.extend(limit.store().await.err());
         problems.extend(next.obstacle().map(|it| format!("it gives no quotes: {it}")));
         updates.send_replace(Arc::new(next.priced(Some(&before))));
         problems.iter().filter(|it| !told.contains(*it)).for_each(|it| tracing::warn!("{it}"));
@@ -199,20 +215,27 @@ impl State {
     /// Why it gives neither prices nor quotes now.
     fn obstacle(&self) -> Option<String> {
         let unregistered = self.unregistered.as_ref().map(ToString::to_string);
-        unregistered.or_else(|| self.options.check_age(self.rates.day).err())
+        let has_no_pair = self.checked.rates.len() < 2 && !self.checked.refusals.is_empty();
+        unregistered
+            .or_else(|| self.options.check_age(self.file.current.day).err())
+            .or_else(|| has_no_pair.then(|| "a rate has changed by more than its limit".to_owned()))
     }
 
     /// With the prices that follow from the rest. It logs what has changed.
     fn priced(self, before: Option<&Self>) -> Self {
-        let prices = self.dealer.prices(&self.rates.rates, self.options.share);
+        let prices = self.dealer.prices(&self.checked.rates, self.options.share);
         let count = prices.prices.len();
         metrics::gauge!("tributary_dealer_prices").set(count as f64);
+        metrics::gauge!("tributary_dealer_refused_rates").set(self.checked.refusals.len() as f64);
         metrics::gauge!("tributary_dealer_rates_timestamp_seconds")
-            .set((self.rates.day.get() / 1_000) as f64);
-        if before.is_none_or(|it| it.rates != self.rates || it.prices.prices.len() != count) {
-            tracing::info!("it has {count} prices from the rates of {}", date(self.rates.day));
+            .set((self.file.current.day.get() / 1_000) as f64);
+        if before.is_none_or(|it| it.file != self.file || it.prices.prices.len() != count) {
+            tracing::info!(
+                "it has {count} prices from the rates of {}",
+                date(self.file.current.day)
+            );
             for (code, account) in &self.dealer.accounts {
-                if !self.rates.rates.contains_key(code) {
+                if !self.file.current.rates.contains_key(code) {
                     tracing::warn!("the file has no rate of {code}");
                 } else if account.most.is_zero() {
                     tracing::warn!("it gives no {code}: {} has no float or no money", account.name);

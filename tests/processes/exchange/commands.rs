@@ -14,12 +14,13 @@ fn a_dealer_quotes_from_its_registration_to_its_revocation() {
     bank.open_customer("ann", "GBP", 50_000);
     bank.run("merchants open shop --currency EUR --float 100.00");
     registration_names_what_is_missing(&bank);
-    let mut dealer = bank.dealer("--http 127.0.0.1:0");
+    let mut dealer = bank.dealer("--http 127.0.0.1:0 --accept-rate GBP=0.5");
     let http = dealer.logs("metrics are at http://").replace("/metrics", "").parse().unwrap();
     dealer.logs("quoting as");
     wrong_quotes_are_explained(&bank);
     let id = a_quote_pays_once(&bank);
     refunds_are_bounded(&bank, &id);
+    a_key_answers_only_for_its_own_refund(&bank);
     signers_see_both_amounts(&bank);
     a_dry_run_tells_the_policies(&bank);
     the_dealer_follows_its_file(&bank, &dealer);
@@ -52,6 +53,7 @@ fn registration_names_what_is_missing(bank: &Bank) {
     for (rates, error) in [
         ("Date,GBP\n2020-01-02,0.80\n", "older than 6d: get newer ones, or give --any-age"),
         ("Date,GBP\n9020-01-02,0.80\n", "in the future"),
+        ("Date,GBP\n2020-01-02,0.8", "its last rate may be truncated"),
         ("Date,GBP\n2020-01-02,0,80\n", "rates.csv: line 2: it has 2 rates for 1 currencies"),
     ] {
         bank.write_rates(rates);
@@ -118,6 +120,20 @@ fn refunds_are_bounded(bank: &Bank, id: &str) {
     assert_eq!(bank.balance("ann"), 50_000 - 1_607 + 398 + 398 + 796);
 }
 
+fn a_key_answers_only_for_its_own_refund(bank: &Bank) {
+    let [one, other] = ["one", "other"].map(|key| {
+        let quote = bank.run("quote ann shop --receive 2.00");
+        let id = field(&bank.json(&format!("pay --quote {quote}")), "id");
+        bank.run(&format!("refund {id} 1.00 --key {key}"));
+        id
+    });
+    for refund in [format!("{other} 1.00"), other, one.clone()] {
+        bank.says(&format!("refund {refund} --key one"), 1, &["key_reused"]);
+    }
+    let rest = format!("refund {one} --key rest");
+    bank.says(&rest, 0, &[&field(&bank.json(&rest), "id"), "was not paid again"]);
+}
+
 fn signers_see_both_amounts(bank: &Bank) {
     bank.open_customer("acme", "GBP", 10_000);
     let folder = shown(&bank.directory);
@@ -125,7 +141,11 @@ fn signers_see_both_amounts(bank: &Bank) {
     let quote = bank.run("quote acme shop --send 10.00");
     let pay = format!("pay --quote {quote} --signatures {folder}/signed.json");
     bank.says(&pay, 1, &["0 of 1 signatures"]);
-    let words = ["Pay by an exchange", "1000 minor units of asset", "1245 minor units of asset"];
+    let words = [
+        "Pay by an exchange",
+        "10.00 GBP to the merchant fx-GBP",
+        "12.45 EUR to the merchant shop",
+    ];
     bank.says(&format!("sign {folder}/signed.json --key {folder}/a.key --yes"), 0, &words);
     bank.says(&pay, 0, &["10.00 GBP 12.45 EUR acme shop"]);
 }
@@ -154,6 +174,11 @@ fn the_dealer_follows_its_file(bank: &Bank, dealer: &Background) {
     bank.write_rates("Date,GBP\n2020-01-02,0.80\n");
     dealer.logs("it gives no quotes: the rates of 2020-01-02");
     bank.says("quote ann shop --send 10.00 --wait 1ms", 1, &["no dealer changes"]);
+    bank.write_rates(&rates_of_today("80"));
+    dealer.logs("the rate of GBP has changed from 0.8 to 80");
+    bank.says("rates", 0, &["a rate has changed by more than its limit"]);
+    let again = format!("dealer serve --spread 1% --rates {}/rates.csv", shown(&bank.directory));
+    bank.says(&again, 1, &["--accept-rate GBP=80"]);
     bank.write_rates(&rates_of_today("0.5"));
     dealer.logs("it has 2 prices");
     assert_eq!(received(), "1992");

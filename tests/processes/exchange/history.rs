@@ -154,7 +154,7 @@ fn sample_days_are_paid_to_the_minor_unit() {
     bank.open_customer("ann", "GBP", 1_000_000);
     bank.open_customer("kenji", "JPY", 0);
     bank.write_rates(&history);
-    let dealer = bank.dealer("--any-age");
+    let dealer = bank.dealer("--any-age --change-max 100%");
     dealer.logs(&format!("from the rates of {}", days[0].date));
     dealer.logs("quoting as");
     let (mut pounds, mut yen) = (1_000_000, 0);
@@ -191,7 +191,12 @@ fn a_file_of_rates_is_read_or_its_wrong_line_is_named() {
         (b"Date,GBP\n", "it has no line with rates"),
         (b"PK\x03\x04", "it is a ZIP archive"),
         (&vec![b' '; (16 << 20) + 1], "it has more than 16777216 bytes"),
-        (b"Date;GBP", "line 1: it must have `Date`"),
+        (b"Day,GBP", "line 1: it must have `Date`"),
+        (b"<?xml version='1.0'?>", "line 1: this is XML"),
+        (b"2026-03-03,1\nDate,GBP\n2026-03-02,1", "line 1: these rates are above the header"),
+        (b"Date;KRW\n2026-03-02;1,475", "line 2: \"1,475\" is ambiguous"),
+        (b"Date;GBP;KRW\n2026-03-02;0,8;1.475", "line 2: \"0,8\" is ambiguous"),
+        (b"Date,GBP\n02/03/2026,1", "line 2: \"02/03/2026\" is no day"),
         (b"Date,GBP,pound", "line 1: \"pound\" is no currency"),
         (b"Date,GBP,GBP", "line 1: it has GBP twice"),
         (b"Date,EUR", "line 1: the rates are for one EUR"),

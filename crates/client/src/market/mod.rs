@@ -34,4 +34,4 @@ pub use self::offer::{Offer, OfferTextError};
 pub use self::protocol::{DealerQuestion, PRICES_MAX, Price, PriceList, QuoteRequest, Wanted};
 pub use self::quoting::{Market, QuoteError};
 pub use self::rate::{Rate, RateTextError};
-pub use self::rates_file::{DayRates, RATES_FILE_BYTES_MAX, RatesFileError};
+pub use self::rates_file::{DayRates, RATES_FILE_BYTES_MAX, RatesFileError, SelectedRates};
