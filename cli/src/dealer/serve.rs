@@ -85,7 +85,7 @@ pub fn main(root: &Path, arguments: &ServeArguments) -> ExitCode {
         telemetry::install_logs()?;
         runtime::builder().build()?.block_on(serve(root, arguments))
     };
-    run().map_or_else(|error| exit::report(&error), |()| ExitCode::SUCCESS)
+    run().map_or_else(|error| exit::log("dealer", &error), |()| ExitCode::SUCCESS)
 }
 
 async fn serve(root: &Path, arguments: &ServeArguments) -> Result<()> {
