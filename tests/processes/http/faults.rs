@@ -57,7 +57,7 @@ fn a_payout_that_waits_for_money_is_pending_until_its_address_says_otherwise() {
     // The timeout can end before the chain has answered. A retry has the same key.
     let submit = || Some(within(&api, 3, "2", &payout)).filter(|it| it.status != 504);
     let pending = eventually("the chain answers", WAIT, submit);
-    let listed = |query: &str| api.get(&format!("/v1/payments?{query}")).json["data"][0].take();
+    let listed = |query: &str| api.get(&format!("/v1/payments?{query}")).json["data"][0].clone();
     for whose in ["", "&customer=ann", "&merchant=shop"] {
         wait_until("it is listed", WAIT, || {
             listed(&format!("status=pending{whose}"))["id"] == pending.json["id"]
