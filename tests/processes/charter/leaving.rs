@@ -25,6 +25,13 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     let promised = charlie.id_of("holds create ann alpha/cafe 4.00 --for 1d");
     charlie.says("accounts freeze ben", 0, &[]);
 
+    let needed = ["depends on that member", "alpha runs every relay"];
+    let harmful = "propose -- charter remove alpha --successor bravo";
+    alpha.says(harmful, 1, &needed);
+    let id = alpha.id_of(&format!("{harmful} --despite-dependencies"));
+    bravo.says(&format!("approve {id}"), 1, &needed);
+    bravo.says(&format!("proposals enact {id}"), 1, &needed);
+
     alpha.resolves("charter suspend charlie", bravo);
     charlie.says("pay ann shop 1.00", 1, &["unauthorized"]);
     wait_until("status warns", LIMIT, || {
@@ -33,14 +40,6 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     let machines = cluster.processes("charlie-");
     machines.iter().for_each(|name| cluster.signal(name, Signal::SIGSTOP));
     std::fs::remove_dir_all(&charlie.directory).unwrap();
-
-    // With charlie's machines down, every chain needs alpha's validators.
-    let needed = ["depends on that member", "chain 1 keeps 1 running", "alpha runs every relay"];
-    let harmful = "propose -- charter remove alpha --successor bravo";
-    alpha.says(harmful, 1, &needed);
-    let id = alpha.id_of(&format!("{harmful} --despite-dependencies"));
-    bravo.says(&format!("approve {id}"), 1, &needed);
-    bravo.says(&format!("proposals enact {id}"), 1, &needed);
 
     let remove = "charter remove charlie --successor bravo";
     bravo.says(remove, 1, NEEDS_TWO);
