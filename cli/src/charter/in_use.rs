@@ -18,10 +18,10 @@ use crate::cluster::certificates::process_identities;
 use crate::cluster::files::read;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
-use crate::status::RETRY_PAUSE;
 
 /// How long a command waits until all processes apply a new list, or a new certificate.
 const SPREAD_WAIT: Duration = Duration::from_secs(20);
+const SPREAD_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The CAs that have issued the certificate of this directory's front-end.
 pub fn own_cas(root: &Path) -> Result<Vec<CaCertificate>> {
@@ -94,7 +94,7 @@ pub async fn wait_until_applied(root: &Path, serial: u64) -> Result<()> {
             ));
             return Ok(());
         }
-        tokio::time::sleep(RETRY_PAUSE).await;
+        tokio::time::sleep(SPREAD_POLL_INTERVAL).await;
     }
 }
 

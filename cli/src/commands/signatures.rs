@@ -103,8 +103,11 @@ enum Subject {
 pub async fn sign(arguments: &SignArguments) -> Result<()> {
     let mut file = SignatureFile::read(&arguments.file)?;
     let mut names = file.names.checked(&file.cluster);
+    let accounts = file.subject.accounts()?;
+    let is_regulator_order = matches!(file.subject, Subject::RegulatorOrder(_));
     if let Some(root) = arguments.cluster.clone().or_else(crate::directory::installed)
-        && let Err(error) = names.complete(&root, &file).await
+        && let Err(error) =
+            names.complete(&root, &file.cluster, &accounts, is_regulator_order).await
     {
         tell(&format!("warning: names or currencies may be missing: {error:#}"));
     }

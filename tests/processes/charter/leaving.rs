@@ -24,13 +24,7 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     alpha.says("holds create al charlie/shop 7.00 --for 1d", 0, &[]);
     let promised = charlie.id_of("holds create ann alpha/cafe 4.00 --for 1d");
     charlie.says("accounts freeze ben", 0, &[]);
-
-    let needed = ["depends on that member", "alpha runs every relay"];
-    let harmful = "propose -- charter remove alpha --successor bravo";
-    alpha.says(harmful, 1, &needed);
-    let id = alpha.id_of(&format!("{harmful} --despite-dependencies"));
-    bravo.says(&format!("approve {id}"), 1, &needed);
-    bravo.says(&format!("proposals enact {id}"), 1, &needed);
+    a_needed_member_is_not_removed(alpha, bravo);
 
     alpha.resolves("charter suspend charlie", bravo);
     charlie.says("pay ann shop 1.00", 1, &["unauthorized"]);
@@ -78,4 +72,13 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     bravo.says("books", 0, &[]);
     bravo.says("charter log", 0, &["alpha, bravo, charlie Adopt", "alpha, bravo Suspend charlie"]);
     machines.iter().for_each(|name| cluster.signal(name, Signal::SIGCONT));
+}
+
+fn a_needed_member_is_not_removed(alpha: &Member, bravo: &Member) {
+    let needed = ["depends on that member", "alpha runs every relay"];
+    let harmful = "propose -- charter remove alpha --successor bravo";
+    alpha.says(harmful, 1, &needed);
+    let id = alpha.id_of(&format!("{harmful} --despite-dependencies"));
+    bravo.says(&format!("approve {id}"), 1, &needed);
+    bravo.says(&format!("proposals enact {id}"), 1, &needed);
 }

@@ -87,10 +87,16 @@ fn members_resolve_the_common_rules_and_another_institution_does_not_learn_a_rul
         0,
         &["Appoint court as a regulator of bravo", "Dismiss the regulator"],
     );
+    voters_read_names_and_a_leaver_decides(&cluster, &[alpha, bravo, charlie]);
+}
 
+fn voters_read_names_and_a_leaver_decides(
+    cluster: &Cluster,
+    [alpha, bravo, charlie]: &[Member; 3],
+) {
     let fee =
         "[[rule]]\nname = 'fee'\nwhen.currency = 'GBP'\nthen.fee = { to = 'shop', fixed = '2.50' }";
-    let id = alpha.id_of(&format!("propose -- policy publish {}", file(&cluster, "fee.toml", fee)));
+    let id = alpha.id_of(&format!("propose -- policy publish {}", file(cluster, "fee.toml", fee)));
     bravo.says(&format!("proposals show {id}"), 0, &[r#"to = "alpha/shop", fixed = "2.50""#]);
     let id = bravo.id_of("propose -- charter remove charlie --successor bravo");
     charlie.says(&format!("approve {id}"), 0, &["It is carried out", "done"]);

@@ -18,7 +18,6 @@ use tributary_import::names::account_of;
 use tributary_reports::party_word;
 use tributary_verifier::words;
 
-use super::{SignatureFile, Subject};
 use crate::connect::connect_within;
 use crate::names::HurriedLabels;
 
@@ -67,16 +66,21 @@ impl ClaimedNames {
 
 impl CheckedNames {
     /// Adds what the signer's own cluster knows.
-    pub(super) async fn complete(&mut self, root: &Path, file: &SignatureFile) -> Result<()> {
+    pub(super) async fn complete(
+        &mut self,
+        root: &Path,
+        cluster: &Hash,
+        accounts: &[AccountId],
+        is_regulator_order: bool,
+    ) -> Result<()> {
         let client = connect_within(root, CLUSTER_WAIT).await?;
-        ensure!(*client.cluster() == file.cluster, "the file is for another cluster");
-        let accounts = file.subject.accounts()?;
-        self.accounts.extend(ClaimedNames::read(&client, root, &accounts, "").await.accounts);
+        ensure!(client.cluster() == cluster, "the file is for another cluster");
+        self.accounts.extend(ClaimedNames::read(&client, root, accounts, "").await.accounts);
         let client = client.with_deadline(CLUSTER_WAIT);
         self.assets = client.assets().await?;
         self.institutions = client.institutions().await?;
         // A seizure pays a merchant of the same currency, and anyone may read a merchant's.
-        if let (Subject::RegulatorOrder(_), Some(&last)) = (&file.subject, accounts.last()) {
+        if is_regulator_order && let Some(&last) = accounts.last() {
             if last.is_merchant() {
                 self.ordered_asset = client.merchant_profile(last).await?.map(|it| it.asset);
             } else if client.access().covers(last) {
