@@ -37,7 +37,8 @@ fn an_old_name_runs_its_role() {
         let output = called().args(["--config", "/nowhere/a.toml"]).output().unwrap();
         let text = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{text}");
-        assert!(text.starts_with(&format!("{name}: configuration /nowhere/a.toml: ")), "{text}");
+        let error = tributary_service::args::fatal_error_in(&text, name).expect(&text);
+        assert!(error.starts_with("configuration /nowhere/a.toml: "), "{text}");
     }
 }
 
