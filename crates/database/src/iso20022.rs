@@ -82,6 +82,15 @@ impl Database {
         row.as_ref().map(read_order).transpose()
     }
 
+    /// Whether a return of this transfer is paid or pending, and has this hexadecimal hash in its `content`.
+    pub async fn has_iso_return(&self, uetr: &str, essence: &str) -> Result<bool> {
+        // A return's id goes on with a slash and a hash, so it is in this range even if the collation skips slashes.
+        let (end, pattern) = (format!("{uetr}z"), format!("%{essence}%"));
+        let query = "SELECT id FROM iso_orders \
+                     WHERE id > ? AND id < ? AND rejection IS NULL AND content LIKE ? LIMIT 1";
+        Ok(self.row(sql!(query, uetr, end.as_str(), pattern.as_str())).await?.is_some())
+    }
+
     /// The longest overdue first.
     pub async fn due_iso_orders(&self, now: TimeMs, limit: u32) -> Result<Vec<OrderRow>> {
         let query = Sql::new(ORDERS).and(sql!("WHERE due <= ? ORDER BY due LIMIT ?", now, limit));

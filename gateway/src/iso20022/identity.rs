@@ -77,8 +77,13 @@ impl Candidates {
     ) -> Result<Option<StoredOrder>, Problem> {
         // Each round uses up one id, for this order or for one that got there first.
         while let Some(place) = self.next() {
-            let has_rival = self.0.iter().any(|it| matches!(it.1, Use::Rival));
+            let mut has_rival = self.0.iter().any(|it| matches!(it.1, Use::Rival));
             let (id, used) = &mut self.0[place];
+            // Release 0.3 refused a further return without storing it, and the bank may have resent it with a `RtrId`.
+            if !has_rival && place > 0 && matches!(used, Use::Free) {
+                let uetr = order.original.uetr.to_string();
+                has_rival = api.database.has_iso_return(&uetr, &essence_of(order)).await?;
+            }
             let mut row = OrderRow { id: id.clone(), ..new.clone() };
             if has_rival {
                 row.rejection = Some(duplicate(order).to_json());
@@ -113,7 +118,7 @@ impl Use {
 /// The answer to an order that is neither a retry nor provably a new one.
 pub fn duplicate(order: &Order) -> Rejection {
     let reason = if order.original.lacks_return_id() {
-        "an earlier return of this amount has no RtrId either, and may be paid: give a further return a RtrId"
+        "an earlier return of this transfer has this amount, and may be paid: give a further return a RtrId"
     } else if order.original.is_return {
         "another return of this transfer has this RtrId, and may be paid: give a further return a new RtrId"
     } else {

@@ -41,7 +41,7 @@ pub fn no_version_pays_twice(cluster: &Cluster) {
     fs::remove_dir_all(&database).unwrap();
     copy(&backup, &database);
     assert_eq!(payments(&Bank::start(cluster, "bravo", BRAVO)), first);
-    alpha.has("dan", 8_700);
+    alpha.has("dan", 9_000);
 }
 
 fn conditions_stop_only_new_orders(old: &Bank, new: &Bank) {
@@ -105,6 +105,9 @@ fn each_amount_returns_once(old: &Bank, new: &Bank) {
     statuses.sort();
     assert_eq!(statuses, ["ACSC", "RJCT AM05", "RJCT AM05"]);
     assert_eq!(new.status_of(&give_back(30, "named", "10")), "ACSC");
+    check(&[(old, "k", "3", "RJCT AM05")]);
+    assert_eq!(old.status_of(&give_back(30, "resent", "3")), "ACSC");
+    check(&[(new, "k", "3", "RJCT AM05")]);
 }
 
 fn to_cat(number: u32, amount: &'static str) -> Transfer {
