@@ -4,7 +4,8 @@
 //! counts unless its place shows that it is a title or a legal form.
 
 use super::words::{
-    FEMALE_TITLES, MALE_TITLES, OTHER_TITLES, PARTICLES, Word, joined, split_legal_form, words,
+    BUSINESS_WORDS, FEMALE_TITLES, MALE_TITLES, OTHER_TITLES, PARTICLES, Word, joined,
+    split_legal_form, words,
 };
 
 /// A display name has at most 200 characters, and its transliteration can be longer.
@@ -114,6 +115,7 @@ fn without_article(name: &[Word]) -> &[Word] {
 fn people(name: &[Word]) -> Vec<Vec<Word>> {
     let parts: Vec<_> = name.split(|it| it.text == "and").collect();
     match parts.last() {
+        _ if name.iter().any(|it| it.is_in(BUSINESS_WORDS)) => vec![name.to_vec()],
         Some([_, surname @ ..]) if !surname.is_empty() && parts.iter().all(|it| !it.is_empty()) => {
             parts
                 .iter()
@@ -202,6 +204,8 @@ mod tests {
         let close = [
             "Ben Carter: B. Carter | Ben Carter Jr | Ben Carter Ltd | Ben Al Carter | Ben Cartre",
             "Mr Sam Carter Jr: Mrs Sam Carter Jr | Sam Carter",
+            "Smith and Jones Plumbing: Jones Plumbing | Smith Plumbing",
+            "Town & Country Club: Country Club",
             "Anna Mueller: Anna Muller",
             "Anna Müller: Anna Miller",
             "Ana García López: Ana López García | Ana García",

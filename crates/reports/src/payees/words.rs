@@ -11,6 +11,14 @@ pub const FEMALE_TITLES: &str =
 pub const OTHER_TITLES: &str = "mx dr dra doctor dott prof professor rev dipl ing";
 /// Many names have these, so guessing them must not reveal a name.
 pub const PARTICLES: &str = "and the of al el bin de del da dos di du la van von der den";
+/// With one of these, a name with "and" belongs to one organization. Common surnames are left out.
+pub const BUSINESS_WORDS: &str = "the of for accountants agency architects associates association attorneys \
+    bakery bau brothers builders cafe catering center centre cleaning clinic club construction consultants \
+    consulting contractors daughters dental design electrical engineering enterprises estates farm fils foods \
+    foundation freres fund garage group heating holdings hotel immobilien industries insurance international \
+    investments legal logistics management media motors partner partners partnership pharmacy plumbers plumbing \
+    properties pub realty rechtsanwalte repairs restaurant roofing salon school service services shop society \
+    sohne solicitors solutions sons store studio supplies systems trading transport travel trust verein verlag";
 const CONJUNCTIONS: &str = "and und et och og or oder";
 
 /// Each entry has the spellings of one legal form, without dots and blanks.
