@@ -230,6 +230,9 @@ impl From<OperationError> for Problem {
             OperationError::NoOutcome(error @ (Malformed { .. } | Refused(_))) => {
                 Code::ClusterRefused.because(error)
             }
+            OperationError::NotAnnounced(_) => Code::NoAnswer
+                .because("the change is executed, but not every chain has confirmed it yet")
+                .and("repeat the request to wait for that"),
             _ => unanswered(Code::NoAnswer, &error),
         }
     }

@@ -295,8 +295,11 @@ async fn withdraw_policy(
     let shown = shown_policy(&caller, &view, policy).await?;
     caller.log_act("withdraw a policy", name.as_str()).await?;
     match caller.client().compliance().withdraw(policy).await {
-        // The conflict is that it is not in force.
-        Ok(()) | Err(OperationError::Refused { code: OutcomeCode::RegistryConflict, .. }) => {
+        Ok(()) => Ok(Json(shown)),
+        // The HF chain has withdrawn it already, but a user chain may still apply it.
+        Err(OperationError::Refused { code: OutcomeCode::RegistryConflict, .. }) => {
+            let client = caller.client();
+            client.admin().wait_until_announced().await.map_err(OperationError::NotAnnounced)?;
             Ok(Json(shown))
         }
         Err(error) => Err(error.into()),

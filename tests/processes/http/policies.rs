@@ -1,5 +1,6 @@
 //! Policies by HTTP and on the pages: limits, levels, fees, approvals and releases.
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tributary_types::{Hash, SigningKey};
 
@@ -84,7 +85,7 @@ fn a_policy_limits_charges_and_demands_approvals() {
     the_pages_show_it(&api, &refused, &charged);
     both_sides_of_a_transfer_are_traced(&api, &applied);
     merchants_learn_nothing(&mut api, &cluster, [&before, &refused, &charged]);
-    a_canary_and_a_withdrawal_are_listed(&api);
+    a_canary_and_a_withdrawal_are_listed(&api, &cluster);
     api.get(&format!("/v1/payments/{charged}/policies")).is(200, &json!({"payer": applied}));
 }
 
@@ -275,15 +276,23 @@ fn merchants_learn_nothing(api: &mut Api, cluster: &Cluster, ids: [&str; 3]) {
     api.key = own;
 }
 
-fn a_canary_and_a_withdrawal_are_listed(api: &Api) {
+fn a_canary_and_a_withdrawal_are_listed(api: &Api, cluster: &Cluster) {
     api.publish(&POLICY.replace("10.00", "15.00")).is(201, &json!({"version": 2}));
     let canary =
         |share: u16| json!({"version": 1, "canary": {"version": 2, "basis_points": share}});
     api.put(RELEASE, &canary(10_000)).blames("canary.basis_points", "1 to 9999");
     api.put(RELEASE, &canary(500)).is(200, &json!({"release": canary(500), "warning": null}));
     assert_eq!(api.get("/v1/policies").json["data"][0]["release"], canary(500));
+    // Without the relay the user chain still applies the policy, so a retry must not report success.
+    cluster.signal("relay-1", Signal::SIGSTOP);
     for _ in 0..2 {
-        api.send("DELETE", RELEASE, &[], "").is(200, &json!({"release": null}));
+        let reply = api.send("DELETE", RELEASE, &[("prefer", "wait=5")], "");
+        assert!(reply.status == 504 && reply.text.contains("is executed"), "{}", reply.text);
+    }
+    cluster.signal("relay-1", Signal::SIGCONT);
+    for _ in 0..2 {
+        api.send("DELETE", RELEASE, &[("prefer", "wait=60")], "")
+            .is(200, &json!({"release": null}));
     }
     api.pay("after", &payment(2_001)).is(201, &json!({"fees": null}));
     let versions = |list: &str| -> Vec<_> {
