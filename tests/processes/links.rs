@@ -88,6 +88,9 @@ fn payments_reads_and_settlement_go_around_a_cut_with_the_same_rights() {
     }
     let refusal = said(&site, ALPHA, "machines remove charlie --shrink --last-router");
     assert!(refusal.contains("only by a detour through charlie-"), "{refusal}");
+    let removal = "validator remove 2 --chain 1 --dry-run";
+    assert!(said(&site, ALPHA, removal).contains("--despite-detours"));
+    run(&site, ALPHA, &format!("{removal} --despite-detours"));
     let status = json(&site, CHARLIE, "status").to_string();
     assert!(status.contains(r#""carries_detours":true"#), "{status}");
 

@@ -88,6 +88,9 @@ pub struct Options {
     /// Do not wait. `operations list` shows the progress; repeat the command to finish.
     #[arg(long)]
     no_wait: bool,
+    /// Remove the validator even if its node reports a detour. The chain can stop until the link is repaired.
+    #[arg(long)]
+    despite_detours: bool,
 }
 
 #[derive(Serialize)]
@@ -122,7 +125,7 @@ pub async fn run(
     let engine = client.admin().engine(chain).await?;
     check_plan(&engine, &now, number, leaving)?;
     if let Some(leaving) = leaving.filter(|it| now.change.is_none() && now.is_member(*it)) {
-        stops::check_can_leave(&look_at_processes(root).await?, chain, leaving)?;
+        options.check_detours(root, leaving).await?;
     }
     if new.is_some() && number.is_none() && now.change.is_none() {
         tell(
@@ -179,6 +182,16 @@ async fn check_rules_that_answer(client: &Client) -> Result<()> {
         }
     }
     Ok(())
+}
+
+impl Options {
+    /// A report of a detour is not proved, so it must not keep a dishonest validator in its seat.
+    async fn check_detours(&self, root: &Path, leaving: u16) -> Result<()> {
+        if self.despite_detours {
+            return Ok(());
+        }
+        stops::check_can_leave(&look_at_processes(root).await?, self.chain, leaving)
+    }
 }
 
 impl NewArguments {

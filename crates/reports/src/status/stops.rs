@@ -28,7 +28,10 @@ pub fn obstacle_to_restarts(view: &ClusterView) -> Option<String> {
 /// For nodes that give up a validator. A node carries detours only to the nodes of its own chains.
 pub fn check_no_detour(view: &ClusterView, nodes: &[&str]) -> Result<()> {
     let Some(detour) = carried_detour(view, nodes) else { return Ok(()) };
-    bail!("{detour}. First repair that link, or remove a machine at one of its ends")
+    bail!(
+        "{detour}. First repair that link, or remove a machine at one of its ends. If the report is \
+         false, use `validator replace --despite-detours`"
+    )
 }
 
 /// As [`check_no_detour`], for the node of one validator.
