@@ -8,7 +8,7 @@ use crate::sql::{Sql, sql};
 use crate::{Database, Error, Result};
 
 /// The rows that have a step without an event. An index has exactly this condition.
-const UNPUBLISHED: &str = ", published FROM withdrawals WHERE \
+const UNPUBLISHED: &str = ", published, COALESCE(postponed, requested) FROM withdrawals WHERE \
     published < CASE WHEN first_payment IS NULL THEN 0 WHEN return_payment IS NOT NULL THEN 4 \
     WHEN refused IS NOT NULL THEN 3 WHEN sent IS NOT NULL THEN 2 ELSE 1 END";
 const PUBLISHED_ROWS_MAX: u32 = 200;
@@ -47,7 +47,7 @@ impl EventPlace {
 }
 
 impl Database {
-    /// Gives new steps their events. Returns whether more of them may wait.
+    /// Gives new steps their events, oldest first. Returns whether more of them may wait.
     pub async fn publish_withdrawal_events(&self) -> Result<bool> {
         if self.row(unpublished(1)).await?.is_none() {
             return Ok(false);
@@ -57,6 +57,9 @@ impl Database {
         transaction.lock("withdrawal events").await?;
         let (rows, mut events) =
             (transaction.rows(unpublished(PUBLISHED_ROWS_MAX)).await?, Vec::new());
+        // The rows that were not read can have steps from this time on, so later steps must wait.
+        let last_of_full = rows.get(PUBLISHED_ROWS_MAX as usize - 1);
+        let until = last_of_full.map(|it| it.get::<TimeMs>(COLUMNS + 1)).transpose()?;
         for stored in &rows {
             let (row, mut published) = (read(stored)?, stored.get::<i64>(COLUMNS)?);
             let times = [
@@ -65,17 +68,21 @@ impl Database {
                 row.refused,
                 row.return_payment.map(|id| id.time()),
             ];
-            let mut latest = row.requested;
+            let (mut latest, mut postponed) = (row.requested, None);
             for (step, time) in WithdrawalStep::ALL.into_iter().zip(times) {
                 // The times come from different clocks.
                 latest = latest.max(time.unwrap_or_default());
                 if time.is_some() && step as i64 > published {
+                    if until.is_some_and(|it| latest > it) {
+                        postponed = Some(latest);
+                        break;
+                    }
                     published = step as i64;
                     events.push((latest, published, row.id.clone()));
                 }
             }
-            let mark = sql!("UPDATE withdrawals SET published = ? WHERE id = ?", published, row.id);
-            transaction.execute(mark).await?;
+            let mark = "UPDATE withdrawals SET published = ?, postponed = ? WHERE id = ?";
+            transaction.execute(sql!(mark, published, postponed, row.id)).await?;
         }
         events.sort();
         let last =
@@ -87,7 +94,7 @@ impl Database {
             transaction.execute(sql!(insert, id, step, place, time)).await?;
         }
         transaction.commit().await?;
-        Ok(rows.len() == PUBLISHED_ROWS_MAX as usize)
+        Ok(until.is_some())
     }
 
     pub async fn withdrawal_events(
@@ -118,5 +125,7 @@ impl Database {
 }
 
 fn unpublished(limit: u32) -> Sql {
-    sql!(SELECT).and(sql!(UNPUBLISHED)).and(sql!("ORDER BY requested LIMIT ?", limit))
+    sql!(SELECT)
+        .and(sql!(UNPUBLISHED))
+        .and(sql!("ORDER BY COALESCE(postponed, requested) LIMIT ?", limit))
 }

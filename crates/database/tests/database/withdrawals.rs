@@ -78,3 +78,23 @@ fn each_step_has_one_event_and_a_late_one_comes_after_the_cursor() {
         assert_eq!(new_steps().await, []);
     });
 }
+
+#[test]
+fn a_backlog_of_several_pages_is_published_in_the_order_of_time() {
+    crate::on_both(async |db: Database| {
+        for number in 0..210_u8 {
+            let new = add(&db, &number.to_string(), 1).await;
+            let id = Some(PaymentId::new(TIME, [number; 10]));
+            let booked = WithdrawalRow { first_payment: id, payment: id, ..new.clone() };
+            db.update_withdrawal(&new, &booked).await.unwrap();
+            let sent = TIME.plus_ms(500 - u64::from(number));
+            db.mark_withdrawal_sent(&new.id, None, sent).await.unwrap();
+        }
+        while db.publish_withdrawal_events().await.unwrap() {}
+        for (from, count) in [(TIME, 420), (TIME.plus_ms(1), 210)] {
+            let events = db.withdrawal_events(EventPlace::before(from), 999).await.unwrap();
+            assert_eq!(events.len(), count);
+            assert!(events.is_sorted_by_key(|it| it.time));
+        }
+    });
+}
