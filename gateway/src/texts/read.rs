@@ -64,8 +64,8 @@ impl Api {
         })
     }
 
-    /// Also returns the places, ascending, of those whose reference's text may still come. The wait
-    /// counts from a payment's time or the end of an outage, so waits do not add up over pages.
+    /// Also returns the places, ascending, of those whose reference's text or withdrawal may still come.
+    /// The wait counts from a payment's time or the end of an outage, so waits do not add up over pages.
     async fn texts_when_stored(
         &self,
         subjects: &[Subject],
@@ -76,7 +76,6 @@ impl Api {
         let withdrawals = Withdrawals { client: &self.client, database: &self.database };
         let are_linked = withdrawals.confirm_bookings(subjects).await;
         let mut all = self.read_texts(subjects).await;
-        all.iter_mut().for_each(|it| it.is_missing |= !are_linked);
         let mut late: Vec<_> =
             (0..all.len()).filter(|at| self.has_only_hash(&subjects[*at], &all[*at])).collect();
         while !late.is_empty() {
@@ -95,6 +94,13 @@ impl Api {
                 break;
             }
             sleep(WAIT_PAUSE).await;
+        }
+        if !are_linked {
+            late.extend(
+                (0..all.len()).filter(|at| Withdrawals::may_lack_link(&subjects[*at], &all[*at])),
+            );
+            late.sort_unstable();
+            late.dedup();
         }
         (all, late)
     }

@@ -113,6 +113,7 @@ impl Source {
             page.iter().map(|(it, _)| (it.entry.payment, it.counterparty)).unzip();
         parties.extend(other_ends.iter().flatten().map(|it| it.0));
         self.labels.prefetch(&parties).await;
+        let mut are_linked = true;
         let all: Vec<Texts> = match &self.texts {
             None => payments.iter().map(|it| Texts::of_block(&it.reference)).collect(),
             Some(_) if self.has_failed => {
@@ -121,10 +122,8 @@ impl Source {
             Some(TextSource { database, .. }) => {
                 let subjects: Vec<_> = payments.iter().map(Subject::from).collect();
                 let withdrawals = Withdrawals { client: self.labels.client(), database };
-                let are_linked = withdrawals.confirm_bookings(&subjects).await;
-                let mut all = texts::read_within(database, &subjects, texts::READ_TIME_MAX).await;
-                all.iter_mut().for_each(|it| it.is_missing |= !are_linked);
-                all
+                are_linked = withdrawals.confirm_bookings(&subjects).await;
+                texts::read_within(database, &subjects, texts::READ_TIME_MAX).await
             }
         };
         self.has_failed |= all.iter().any(|it| it.is_missing);
@@ -135,9 +134,12 @@ impl Source {
             let is_hash = texts
                 == Texts { withdrawal: texts.withdrawal.clone(), ..Texts::default() }
                 && movement.entry.payment.reference.0 != [0; 16];
+            let lacks_link = !are_linked
+                && Withdrawals::may_lack_link(&Subject::from(&movement.entry.payment), &texts);
             let mut line = Line::with_other_end(&mut self.labels, movement, other_end).await?;
             line.texts = Texts { metadata: texts.metadata.filter(|_| with_metadata), ..texts };
-            line.texts.is_missing |= is_behind && is_hash || self.labels.lacks_names();
+            line.texts.is_missing |=
+                is_behind && is_hash || lacks_link || self.labels.lacks_names();
             lines.push((line, balance));
         }
         Ok(lines)

@@ -6,7 +6,7 @@
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use tributary_client::wall_clock;
-use tributary_database::texts::Subject;
+use tributary_database::texts::{Subject, Texts};
 
 use super::read::parsed;
 use super::{Result, Withdrawals};
@@ -18,10 +18,14 @@ const CHECKS_PER_TURN_MAX: u32 = 16;
 impl<'a> Withdrawals<'a> {
     /// Call it before the texts of these payments are read. After `false`, they may lack their withdrawal.
     pub async fn confirm_bookings(self, payments: &'a [Subject]) -> bool {
-        let has_issuer =
-            |it: &Subject| it.payer.class().may_be_negative() || it.payee.class().may_be_negative();
         !payments.iter().any(has_issuer)
             || self.catch_up(Box::pin(self.database.unconfirmed_withdrawals(payments))).await
+    }
+
+    /// Whether a failure of [`Self::confirm_bookings`] can have left these texts incomplete. That is no
+    /// outage of the database, so no reader may wait for its end: behind an observer it has none.
+    pub fn may_lack_link(payment: &Subject, texts: &Texts) -> bool {
+        has_issuer(payment) && texts.withdrawal.is_none()
     }
 
     /// Checks some of the withdrawals that wait for a booking. After a failure, they get another turn.
@@ -52,4 +56,8 @@ impl<'a> Withdrawals<'a> {
                 .is_ok()
         })
     }
+}
+
+fn has_issuer(payment: &Subject) -> bool {
+    payment.payer.class().may_be_negative() || payment.payee.class().may_be_negative()
 }
