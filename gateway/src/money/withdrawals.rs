@@ -60,6 +60,15 @@ impl Caller {
         Ok(self.withdrawals_by(&self.client()).mark_sent(id, bank_reference).await?)
     }
 
+    pub async fn mark_withdrawal_already_sent(
+        &self,
+        id: WithdrawalId,
+        bank_reference: Option<&str>,
+    ) -> Result<Withdrawal, Problem> {
+        self.require(Scope::Admin)?;
+        Ok(self.withdrawals_by(&self.client()).mark_already_sent(id, bank_reference).await?)
+    }
+
     pub async fn return_withdrawal(
         &self,
         id: WithdrawalId,

@@ -1,19 +1,22 @@
 //! `/v1/withdrawals`: money that leaves for a bank.
 
+mod shown;
+
 use std::sync::Arc;
 
 use axum::Json;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountId, Amount, AssetCode, PaymentId, new_payment_id};
+use tributary_client::{Amount, AssetCode, PaymentId, new_payment_id};
 use tributary_database::texts::{Description, Metadata};
-use tributary_reports::times::{DayOrTime, Zone, iso};
+use tributary_reports::times::{DayOrTime, Zone};
 use tributary_reports::withdrawals::WithdrawalRequest;
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use self::shown::{Withdrawal, show, show_one};
 use super::dry_runs::{self, DryRun};
 use super::lists::{page_limit, period, with_cursor};
 use super::payments::{Headers, reference};
@@ -24,8 +27,7 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
-use crate::money::{self, Annotation, WithdrawalFilter, WithdrawalId, WithdrawalState};
-use crate::parties::AccountType;
+use crate::money::{Annotation, WithdrawalFilter, WithdrawalId, WithdrawalState};
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
 
@@ -81,6 +83,9 @@ struct BankTransfer {
     /// Your id of the transfer. It cannot be changed or erased.
     #[schema(min_length = 1, max_length = 140)]
     bank_reference: Option<String>,
+    /// The bank has the order already, as after a restore of the database. A frozen or blocked
+    /// account then gets the mark too, and the reply has `replayed: true`.
+    already_sent: Option<bool>,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -117,54 +122,6 @@ struct Filter {
     /// It comes in `next`.
     #[param(value_type = Option<String>, nullable = false)]
     cursor: Option<Parsed<WithdrawalId>>,
-}
-
-#[derive(Serialize, ToSchema)]
-struct Withdrawal {
-    id: String,
-    /// `requested`, `sent` or `returned`.
-    state: &'static str,
-    /// A restore of the cluster has lost its `redeem` or its return.
-    is_lost: bool,
-    /// It was requested with another or a lost database, so it may have been sent without a mark here.
-    is_recovered: bool,
-    /// Its return has begun and is not booked. You owe the account this money: repeat the return.
-    is_owed: bool,
-    /// The code with which the ledger has refused the last attempt at its return.
-    return_refusal: Option<&'static str>,
-    #[schema(value_type = String)]
-    account: AccountId,
-    account_type: AccountType,
-    #[schema(value_type = String, pattern = "^[0-9]+$")]
-    amount: Amount,
-    #[schema(value_type = String)]
-    currency: AssetCode,
-    reference: String,
-    reference_text: Option<String>,
-    #[schema(value_type = Option<String>)]
-    description: Option<Description>,
-    #[schema(value_type = Option<BTreeMap<String, String>>)]
-    metadata: Option<Metadata>,
-    texts_erased: bool,
-    /// The texts cannot be read just now.
-    texts_missing: bool,
-    /// The committed `redeem`.
-    #[schema(value_type = Option<String>, format = "uuid")]
-    payment: Option<PaymentId>,
-    /// The committed `issue` that gave the money back.
-    #[schema(value_type = Option<String>, format = "uuid")]
-    return_payment: Option<PaymentId>,
-    bank_reference: Option<String>,
-    #[schema(format = DateTime)]
-    requested_at: String,
-    #[schema(format = DateTime)]
-    sent_at: Option<String>,
-    #[schema(format = DateTime)]
-    returned_at: Option<String>,
-    #[schema(format = DateTime)]
-    returnable_until: String,
-    /// In the reply to a step: an earlier request had made it.
-    replayed: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -269,7 +226,7 @@ async fn get_withdrawal(
 /// Mark a withdrawal as sent
 ///
 /// Do so before the bank gets the order. After `replayed: true`, first ask the bank whether it has one.
-/// A frozen or blocked account gets no new mark.
+/// A frozen or blocked account gets no new mark without `already_sent`.
 /// It is safe to repeat, and needs no key. Scope `admin`.
 #[utoipa::path(post, path = "/v1/withdrawals/{id}/sent", tag = "withdrawals", params(("id" = String, Path)), request_body = Option<BankTransfer>, responses(
     (status = 200, body = Withdrawal, description = "The ledger has its `redeem`, and no return."),
@@ -280,8 +237,12 @@ async fn mark_withdrawal_sent(
     _: Query<Nothing>,
     OptionalBody(body): OptionalBody,
 ) -> Result<Json<Withdrawal>, Problem> {
-    let BankTransfer { bank_reference } = body.object()?;
-    show_one(&caller, caller.mark_withdrawal_sent(id, bank_reference.as_deref()).await?).await
+    let BankTransfer { bank_reference, already_sent } = body.object()?;
+    let marked = match already_sent {
+        Some(true) => caller.mark_withdrawal_already_sent(id, bank_reference.as_deref()).await?,
+        _ => caller.mark_withdrawal_sent(id, bank_reference.as_deref()).await?,
+    };
+    show_one(&caller, marked).await
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -357,42 +318,4 @@ impl NewWithdrawal {
             .signed(self.owner_signature)?;
         Ok((wanted, Some(redeem)))
     }
-}
-
-async fn show_one(caller: &Caller, one: money::Withdrawal) -> Result<Json<Withdrawal>, Problem> {
-    Ok(Json(show(caller, vec![one]).await?.remove(0)))
-}
-
-async fn show(caller: &Caller, all: Vec<money::Withdrawal>) -> Result<Vec<Withdrawal>, Problem> {
-    let redeems: Vec<_> = all.iter().map(|it| it.first_payment).collect();
-    let mut shown = Vec::new();
-    for (it, texts) in all.into_iter().zip(caller.texts(&redeems).await) {
-        shown.push(Withdrawal {
-            id: it.id.to_string(),
-            state: it.state.as_str(),
-            is_lost: it.is_lost,
-            is_recovered: it.is_recovered,
-            is_owed: it.is_owed,
-            return_refusal: it.return_refusal.map(|code| code.as_str()),
-            account: it.account,
-            account_type: AccountType::of(it.account),
-            amount: it.amount,
-            currency: caller.currency(it.asset).await?,
-            reference: it.reference.to_string(),
-            reference_text: texts.reference_text,
-            description: texts.description,
-            metadata: texts.metadata,
-            texts_erased: texts.is_erased,
-            texts_missing: texts.is_missing,
-            payment: it.payment,
-            return_payment: it.return_payment,
-            bank_reference: it.bank_reference,
-            requested_at: iso(it.requested),
-            sent_at: it.sent.map(iso),
-            returned_at: it.returned.map(iso),
-            returnable_until: iso(it.returnable_until),
-            replayed: it.replayed,
-        });
-    }
-    Ok(shown)
 }

@@ -126,6 +126,30 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     a_merchant_reads_only_its_own(&mut gateways[1], &cluster, &id);
 }
 
+#[test]
+fn a_frozen_account_gets_a_lost_mark_again_and_a_failed_check_spares_other_payments() {
+    let cluster = Cluster::up(SMALL);
+    let Some(postgres) = cluster.use_postgres() else { return };
+    cluster.open_market();
+    let api = Api::start(&cluster, &[]);
+    api.pay("order", &payment(4)).is(201, &json!({}));
+    let [one, other] = [1_u64, 2].map(|it| api.withdraw(&it.to_string(), it).field("id"));
+    cluster.run(&["accounts", "freeze", "ann"]);
+    api.step(&one, "sent").has_problem(422, "wrong_state");
+    api.post(&format!("/v1/withdrawals/{one}/sent"), "", &json!({"already_sent": true}))
+        .is(200, &json!({"state": "sent", "replayed": true}));
+    cluster.says(&format!("withdrawals sent {other} --already-sent"), 0, &["sent 0.02 GBP"]);
+
+    // The check of this row fails, although the database answers.
+    postgres.query("UPDATE withdrawals SET id = 'damaged', payment = NULL WHERE amount = '1'");
+    let events = api.events("customer=ann").0;
+    let is_missing = ["1", "2", "4"].map(|amount| {
+        let event = events.iter().find(|it| it["data"]["amount"] == amount).unwrap();
+        event["data"]["texts_missing"] == true
+    });
+    assert_eq!(is_missing, [true, false, false]);
+}
+
 fn bookings_and_events_name_it(api: &Api, returned: &Reply) {
     let id = returned.field("id");
     for booking in ["return_payment", "payment"].map(|it| returned.field(it)) {

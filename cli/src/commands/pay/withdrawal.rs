@@ -72,6 +72,11 @@ pub enum WithdrawalCommand {
         /// Your id of the transfer. It cannot be changed or erased.
         #[arg(long, value_name = "TEXT")]
         bank_reference: Option<String>,
+        /// Record an order that the bank has already, as after a restore of the database.
+        ///
+        /// It also marks for a frozen or blocked account. Exit code 0 then permits no new order.
+        #[arg(long)]
+        already_sent: bool,
     },
     /// Give the money back to the account, once.
     Return {
@@ -163,7 +168,10 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
             return print(format, &rows, &documents[0]).map(|()| tell_of(&texts, format));
         }
         WithdrawalCommand::Create(new) => create(all, root, new).await?,
-        WithdrawalCommand::Sent { id, bank_reference } => {
+        WithdrawalCommand::Sent { id, bank_reference, already_sent: true } => {
+            all.mark_already_sent(*id, bank_reference.as_deref()).await?
+        }
+        WithdrawalCommand::Sent { id, bank_reference, already_sent: false } => {
             all.mark_sent(*id, bank_reference.as_deref()).await?
         }
         WithdrawalCommand::Return { id, unsent, texts } => {
@@ -176,11 +184,15 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
             all.carry_out(*id, signed(&client, root, step, signatures).await?).await?
         }
     };
-    if one.replayed && matches!(command, WithdrawalCommand::Sent { .. }) {
-        return Err(anyhow!("it is marked, but may have been sent before: ask the bank first"));
-    }
-    if one.replayed {
-        tell("This was done before, and was not done again.");
+    match command {
+        _ if !one.replayed => {}
+        WithdrawalCommand::Sent { already_sent: true, .. } => {
+            tell("It is marked as sent. Do not order it again.")
+        }
+        WithdrawalCommand::Sent { .. } => {
+            return Err(anyhow!("it is marked, but may have been sent before: ask the bank first"));
+        }
+        _ => tell("This was done before, and was not done again."),
     }
     let (rows, documents) = table(all, root, &[one], format).await;
     super::print_after_paying(format, &rows, &documents[0]);
@@ -208,7 +220,8 @@ fn explained(error: anyhow::Error, command: &WithdrawalCommand) -> anyhow::Error
         Some(WithdrawalError::Unconfirmed(_) | WithdrawalError::Database(_)) => true,
         _ => is_unanswered(&error) || error.is::<NotStored>(),
     };
-    let unknown = OutcomeUnknown("no answer: the same command is safe to repeat".to_owned());
+    let unknown =
+        OutcomeUnknown("no answer: the same command is safe to repeat for 400 days".to_owned());
     if is_open { error.context(unknown) } else { error }
 }
 

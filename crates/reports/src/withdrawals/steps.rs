@@ -101,6 +101,25 @@ impl Withdrawals<'_> {
         id: WithdrawalId,
         bank_reference: Option<&str>,
     ) -> Result<Withdrawal> {
+        self.mark(id, bank_reference, true).await
+    }
+
+    /// Records an order that the bank has already, also for a frozen or blocked account. The result
+    /// always has `replayed`, because it permits no new order.
+    pub async fn mark_already_sent(
+        self,
+        id: WithdrawalId,
+        bank_reference: Option<&str>,
+    ) -> Result<Withdrawal> {
+        Ok(Withdrawal { replayed: true, ..self.mark(id, bank_reference, false).await? })
+    }
+
+    async fn mark(
+        self,
+        id: WithdrawalId,
+        bank_reference: Option<&str>,
+        is_new_order: bool,
+    ) -> Result<Withdrawal> {
         let is_line = |text: &str| {
             (1..=BANK_REFERENCE_CHARACTERS_MAX).contains(&text.chars().count())
                 && !text.contains(char::is_control)
@@ -108,7 +127,7 @@ impl Withdrawals<'_> {
         if !bank_reference.is_none_or(is_line) {
             return Err(WithdrawalError::BankReference);
         }
-        if sendable(self.get(id).await?)?.sent.is_none() {
+        if sendable(self.get(id).await?)?.sent.is_none() && is_new_order {
             let (status, blocked) = Box::pin(self.status_of(id.account())).await?;
             if status == AccountStatus::Frozen || blocked.0.is_blocked {
                 return Err(WithdrawalError::AccountFrozen);
