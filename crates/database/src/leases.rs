@@ -22,6 +22,13 @@ impl Database {
         Ok(self.execute(take).await? == 1)
     }
 
+    /// Takes a lease from its holder, and keeps all others from it for good.
+    pub async fn block_lease(&self, name: &str) -> Result<()> {
+        let block = "INSERT INTO leases VALUES (?, 'blocked', ?) ON CONFLICT (name) DO UPDATE \
+            SET holder = excluded.holder, ends = excluded.ends WHERE leases.holder <> excluded.holder";
+        self.execute(sql!(block, name, i64::MAX)).await.map(drop)
+    }
+
     pub async fn end_lease(&self, name: &str, holder: &str) -> Result<()> {
         self.execute(sql!("DELETE FROM leases WHERE name = ? AND holder = ?", name, holder))
             .await?;

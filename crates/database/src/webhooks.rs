@@ -49,6 +49,8 @@ impl Database {
         let WebhookChange(mut transaction) = self.change_webhooks().await?;
         let count = transaction.execute(sql!("DELETE FROM webhooks WHERE id = ?", id)).await?;
         transaction.execute(sql!("DELETE FROM webhook_deliveries WHERE webhook = ?", id)).await?;
+        // A blocked lease has no holder that would end it.
+        transaction.execute(sql!("DELETE FROM leases WHERE name = ?", id)).await?;
         transaction.commit().await?;
         Ok(count > 0)
     }

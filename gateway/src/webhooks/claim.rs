@@ -30,15 +30,16 @@ pub enum Claim {
 
 pub struct Lease {
     database: Database,
-    /// The webhook's id, which is also the name of the lease.
+    /// The webhook's id.
     id: String,
+    name: String,
     holder: String,
     /// When the last renewal was asked for.
     renewed: Option<Instant>,
 }
 
 impl Claim {
-    /// `None` if another gateway has it.
+    /// `None` if another gateway has it, or the webhook is deleted.
     pub async fn new(store: &Store, id: &str, gateway: &str) -> Result<Option<Self>> {
         match store {
             Store::Directory(directory) => {
@@ -46,8 +47,17 @@ impl Claim {
                 Ok(blocking(move || files.lock()).await?.map(|it| Self::Lock(it.into())))
             }
             Store::Database(database) => {
+                let Some(webhook) = store.read(Some(id)).await?.pop() else { return Ok(None) };
+                // Release 0.3 takes the lease that is named by the id, also if it cannot deliver.
+                let name = if webhook.definition.has_withdrawals() {
+                    database.block_lease(id).await?;
+                    format!("withdrawals {id}")
+                } else {
+                    id.to_owned()
+                };
                 let (id, holder) = (id.to_owned(), gateway.to_owned());
-                let mut lease = Lease { database: database.clone(), id, holder, renewed: None };
+                let mut lease =
+                    Lease { database: database.clone(), id, name, holder, renewed: None };
                 if lease.renew().await? {
                     return Ok(Some(Self::Lease(lease)));
                 }
@@ -128,7 +138,7 @@ impl Claim {
     /// Lets another gateway take over at once.
     pub async fn end(self) -> Result<()> {
         if let Self::Lease(lease) = self {
-            lease.database.end_lease(&lease.id, &lease.holder).await?;
+            lease.database.end_lease(&lease.name, &lease.holder).await?;
         }
         Ok(())
     }
@@ -139,7 +149,7 @@ impl Lease {
     async fn renew(&mut self) -> Result<bool> {
         if !self.is_younger_than(RENEWAL_INTERVAL) {
             let asked = Instant::now();
-            let is_held = self.database.lease(&self.id, &self.holder, LEASE_TIME).await?;
+            let is_held = self.database.lease(&self.name, &self.holder, LEASE_TIME).await?;
             self.renewed = is_held.then_some(asked);
         }
         Ok(self.renewed.is_some())

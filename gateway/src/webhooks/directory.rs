@@ -35,6 +35,8 @@ const OLD_LOG: &str = "deliveries.old";
 const CHANGE_LOCK: &str = "change.lock";
 /// The webhook has options that release 0.2 does not know.
 const EXTENDED: &str = "extended_";
+/// The webhook has types that release 0.3 does not know. That release sees no such folder.
+const WITHDRAWALS: &str = "withdrawals_";
 /// The webhook is on its way into PostgreSQL.
 const MOVING: &str = "moving_";
 const DELETED: &str = "deleted_";
@@ -63,12 +65,12 @@ pub struct Lock {
 
 impl Directory {
     pub fn at(path: &Path) -> Self {
-        Self { path: path.to_owned(), prefixes: &["", EXTENDED] }
+        Self { path: path.to_owned(), prefixes: &["", EXTENDED, WITHDRAWALS] }
     }
 
     /// With the webhooks whose move was begun.
     pub fn for_move(path: &Path) -> Self {
-        Self { path: path.to_owned(), prefixes: &["", EXTENDED, MOVING] }
+        Self { path: path.to_owned(), prefixes: &["", EXTENDED, WITHDRAWALS, MOVING] }
     }
 
     pub fn open(path: &Path) -> io::Result<Self> {
@@ -106,13 +108,13 @@ impl Directory {
         draft.write(WEBHOOK, &webhook.definition)?;
         draft.write(PROGRESS, &webhook.progress)?;
         draft.write(REPLAY_KEYS, &webhook.replay_keys)?;
-        let prefix = if webhook.definition.is_extended() { EXTENDED } else { "" };
+        let prefix = if webhook.definition.is_extended() { extended_prefix(webhook) } else { "" };
         tributary_files::rename(&folder, &self.files(&webhook.id).folder(prefix))
     }
 
     pub fn redefine(&self, webhook: &Stored) -> io::Result<()> {
         let files = self.files(&webhook.id);
-        files.rename(EXTENDED)?;
+        files.rename(extended_prefix(webhook))?;
         files.write(CHANGED, &webhook.definition)
     }
 
@@ -144,6 +146,10 @@ impl Directory {
             }
         }
     }
+}
+
+fn extended_prefix(webhook: &Stored) -> &'static str {
+    if webhook.definition.has_withdrawals() { WITHDRAWALS } else { EXTENDED }
 }
 
 /// `None` if it is locked. NFS gives an exclusive lock only on a file that is open for writing.
@@ -274,6 +280,22 @@ mod tests {
     use rustix::fs::{OFlags, fcntl_getfl};
 
     use super::*;
+
+    #[test]
+    fn release_0_3_sees_no_webhook_for_withdrawals() {
+        let scratch = tempfile::tempdir().unwrap();
+        let directory = Directory::open(scratch.path()).unwrap();
+        let older = Directory { prefixes: &["", EXTENDED, MOVING], ..directory.clone() };
+        let text = r#"{"url":"u","secret":"s","filter":{"account":null,"chain":null},"created":7,
+            "types":["withdrawal.sent"]}"#;
+        let (id, definition) = (super::super::model::new_id(), serde_json::from_str(text).unwrap());
+        let webhook = Stored { id, definition, progress: Progress::default(), replay_keys: vec![] };
+        let counts = || [&older, &directory].map(|it| it.read(None).unwrap().len());
+        directory.create(&webhook).unwrap();
+        assert_eq!(counts(), [0, 1]);
+        directory.redefine(&webhook).unwrap();
+        assert_eq!(counts(), [0, 1]);
+    }
 
     #[test]
     fn locks_are_on_files_open_for_writing_and_exclude_those_of_older_gateways() {

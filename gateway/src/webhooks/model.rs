@@ -152,6 +152,11 @@ impl Definition {
             || !self.rotations.is_empty()
     }
 
+    /// Whether a gateway of release 0.3 would claim it, and then fail on its types for ever.
+    pub fn has_withdrawals(&self) -> bool {
+        self.types.iter().flatten().any(|it| it.starts_with("withdrawal."))
+    }
+
     pub fn is_made_by(&self, key_id: &str) -> bool {
         self.maker.as_ref().is_some_and(|it| it.id == key_id)
             || self.request.as_ref().is_some_and(|it| it.api_key == key_id)

@@ -1,5 +1,7 @@
 //! The progress and the log of a webhook.
 
+use std::time::Duration;
+
 use tributary_database::Database;
 use tributary_database::webhooks::{DELIVERIES_MAX, WebhookRow};
 
@@ -35,5 +37,20 @@ fn only_the_last_deliverer_writes_and_a_replay_outlasts_its_attempt() {
         db.save_webhook_progress("w", "b", "3", Some("late")).await.unwrap();
         assert!(db.webhook_deliveries("w", 1).await.unwrap().is_empty());
         assert_eq!(db.take_webhook("w", "b").await.unwrap(), None);
+    });
+}
+
+#[test]
+fn a_blocked_lease_shuts_out_its_holder_until_the_webhook_is_deleted() {
+    crate::on_both(async |db: Database| {
+        let take = || db.lease("w", "older", Duration::from_secs(60));
+        assert!(take().await.unwrap());
+        for _ in 0..2 {
+            db.block_lease("w").await.unwrap();
+            assert!(!take().await.unwrap());
+            db.end_lease("w", "older").await.unwrap();
+        }
+        db.delete_webhook("w").await.unwrap();
+        assert!(take().await.unwrap());
     });
 }
