@@ -102,6 +102,7 @@ fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
     }
     cluster.says(&format!("void {hold}"), 1, &["Not voided: the hold was voided", "hold_not_open"]);
     cluster.says(again, 0, &["it has ended"]);
+    cluster.says(&format!("capture {hold} --key part"), 1, &["key_reused"]);
     assert_eq!(
         [again, &format!("payment {hold}")].map(state),
         [json!([false, "0"]), json!([false, "0"])]
@@ -114,6 +115,14 @@ fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
     wait_until("the hold ends", WAIT, || cluster.json(&["account", "ann"])["held"] == "0");
     assert_eq!(state(short), json!([false, "0"]));
     cluster.says("statement shop", 0, &["capture 25.00"]);
+
+    let emptied = cluster.id_of("hold ann shop 9.00");
+    let capture = |rest: &str| format!("holds capture {emptied} {rest}");
+    cluster.says(&capture("2.00 --legs platform=1.00 --key first"), 0, &[]);
+    cluster.says(&capture("1.00 --key second"), 0, &[]);
+    cluster.says(&capture("--key last"), 0, &["committed 5.00 GBP"]);
+    cluster.says(&capture("--key last"), 0, &["paid before"]);
+    cluster.says(&capture("--key second"), 1, &["key_reused"]);
     cluster.says("books", 0, &[]);
 }
 

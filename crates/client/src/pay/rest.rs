@@ -8,7 +8,7 @@ use tributary_ledger::proof::ExchangeProof;
 use tributary_ledger::refund_account;
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, OutcomeCode, PaymentId, TimeMs};
+use tributary_types::{AccountId, Amount, Link, OutcomeCode, PaymentId, TimeMs};
 use tributary_wire::query::{AnswerValue, EventsFrom, HistoryEntry, PAGE_ENTRIES_MAX, Query};
 
 use crate::{AskError, Client, Key, LookupError, Refundable};
@@ -17,6 +17,8 @@ use crate::{AskError, Client, Key, LookupError, Refundable};
 const READ_BEFORE_MS: u64 = 5_000;
 /// Most pages of one chain's events that are searched for failed refunds.
 const EVENT_PAGES_MAX: usize = 64;
+/// Most entries of one chain's history that are searched for earlier captures.
+const HISTORY_ENTRIES_MAX: usize = 100_000;
 
 /// The submission that has used a key or id, with its latest outcome.
 #[derive(Clone, Copy)]
@@ -58,11 +60,11 @@ impl Client {
         id: Option<PaymentId>,
     ) -> Result<Amount, LookupError> {
         let first = self.first_use((hold.debit, hold.credit), key, id).await?;
-        if let Some(FirstUse { amount, code, .. }) = first {
+        if let Some(FirstUse { id, amount, code, .. }) = first {
             // The rest of a hold never grows.
             let is_retry = match code.is_refused() {
                 true => (rest..=hold.amount).contains(&amount),
-                false => !self.find_hold(hold.id, Some(hold.debit)).await?.is_open(),
+                false => code.is_committed() && Box::pin(self.has_emptied(hold, id)).await?,
             };
             if is_retry {
                 return Ok(amount);
@@ -132,6 +134,49 @@ impl Client {
         Ok(first.filter(|(it, _)| (it.debit, it.credit) == (payer, payee)).map(|(it, found)| {
             FirstUse { id, amount: it.amount, code: found.receipt.code, time: found.time }
         }))
+    }
+
+    /// Whether this committed payment took all that was left of the hold. The end of the hold does not
+    /// prove that: a void, its expiry or a later capture ends it too.
+    async fn has_emptied(&self, hold: &Payment, id: PaymentId) -> Result<bool, LookupError> {
+        let capture = self.find_split(id, Some(hold.debit)).await?;
+        let mut left = hold.amount.get().saturating_sub(capture.total().get());
+        if left == 0 {
+            return Ok(true);
+        }
+        if capture.capture_of != Some(hold.id)
+            || self.find_hold(hold.id, Some(hold.debit)).await?.is_open()
+        {
+            return Ok(false);
+        }
+        let made = self.payment_at(hold.debit, hold.id).await?;
+        let period = made.ok_or(LookupError::Unknown(hold.id))?.1.time..capture.time.plus_ms(1);
+        // The customer's history is shorter, but only its own institution may read it.
+        let is_own = hold.debit.institution() == self.institution();
+        let (account, mut is_complete) = (if is_own { hold.debit } else { hold.credit }, true);
+        for chain in self.chains_of(hold.debit) {
+            let history = self.history(chain, account);
+            let mut entries = history.take_within(&period, HISTORY_ENTRIES_MAX).await?;
+            is_complete &= entries.len() < HISTORY_ENTRIES_MAX;
+            entries.retain(|it| {
+                it.payment.debit == hold.debit
+                    && it.receipt.link() == Some(Link::CaptureOf(hold.id))
+            });
+            // They are newest first, and a later capture can have the same block time.
+            let start = entries.iter().position(|it| it.payment.id == id).map_or(0, |at| at + 1);
+            for earlier in &entries[start..] {
+                let legs = self.split_on(chain, earlier.payment.id).await?;
+                left = left.saturating_sub(legs.total().get());
+            }
+        }
+        if left > 0 && !is_complete {
+            let reason = format!(
+                "the capture {id} has this key or id, and is paid. The history is too long to tell \
+                 whether it took the rest. No further money moved: retry with its amount"
+            );
+            return Err(AskError::Refused(reason).into());
+        }
+        Ok(left == 0)
     }
 
     /// Whether `first` can have asked for all that was left of `paid` then.
