@@ -66,9 +66,6 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
         let rule = format!("in a batch without keys, either all payments have a {field}, or none");
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].{field}")));
     }
-    if payments.iter().any(NewPayment::has_untyped_name) {
-        caller.api.names.merchants.refresh(&caller.api.client).await;
-    }
     let (submissions, problems) = prepare(payments, &caller).await?;
     let others = Submission::send_all(&submissions, &caller).await?;
     let reply = Reply { json: results(&submissions, others, problems), _room: caller.room };

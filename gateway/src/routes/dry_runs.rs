@@ -95,9 +95,6 @@ pub async fn dry_run(
 ) -> Result<Json<DryRun>, Problem> {
     let mut request = body.object::<NewPayment>()?.with_key(key)?;
     request.id.get_or_insert_with(new_payment_id);
-    if request.has_untyped_name() {
-        caller.api.names.merchants.refresh(&caller.api.client).await;
-    }
     let submission = match request.to {
         Some(_) => Box::pin(super::payees::prepare(request, &caller)).await?.0,
         None => request.prepare(&caller).await?,

@@ -102,7 +102,7 @@ enum NewPayments {
 #[expect(dead_code, reason = "it only describes the headers")]
 pub struct Headers {
     /// Any text, such as your order's number. For 24 hours, the same key and payer get the first
-    /// answer. Needed unless the body has an `id`.
+    /// answer. After that, the same request pays again. Needed unless the body has an `id`.
     #[param(rename = "Idempotency-Key", min_length = 1, max_length = 255, nullable = false)]
     key: Option<String>,
     /// `wait=SECONDS`: how long to wait for the cluster, from 1 to 60. The default is 10.
@@ -129,9 +129,6 @@ pub async fn create_payment(
     }
     let payment = body.object::<NewPayment>()?.with_key(key)?;
     drop(body);
-    if payment.has_untyped_name() {
-        caller.api.names.merchants.refresh(&caller.api.client).await;
-    }
     let submission = match payment.to {
         Some(_) => Box::pin(payees::prepare_approved(payment, &caller)).await?,
         None => payment.prepare(&caller).await?,
@@ -222,11 +219,6 @@ impl NewPayment {
         let is_allowed = caller.require(scope(self.kind, payer)).is_ok();
         let names = [payer, payee].map(|it| it.customer_name(self.kind).filter(|_| is_allowed));
         names.into_iter().flatten()
-    }
-
-    /// Whether [`Self::prepare`] needs the merchants' names, to warn of an ambiguous one.
-    pub fn has_untyped_name(&self) -> bool {
-        self.kind != Kind::Payment && self.untyped_names().next().is_some()
     }
 
     fn untyped_names(&self) -> impl Iterator<Item = (Side, AccountName)> {
