@@ -33,10 +33,10 @@ const COLUMNS: &[&str] = &[
 ];
 const IN_TABLE: &[&str] =
     &["chain", "received", "refunded", "on_its_way", "waiting_refunds", "settled_at"];
-const HISTORY_COLUMNS: [&str; Line::COLUMNS.len() + 1 + Line::LAST_COLUMNS.len()] = {
+const HISTORY_COLUMNS: [&str; Line::COLUMNS.len() + 1 + Line::TRAILING_COLUMNS.len()] = {
     let mut all = ["movement"; _];
     all.split_at_mut(Line::COLUMNS.len()).0.copy_from_slice(Line::COLUMNS);
-    all.split_at_mut(Line::COLUMNS.len() + 1).1.copy_from_slice(&Line::LAST_COLUMNS);
+    all.split_at_mut(Line::COLUMNS.len() + 1).1.copy_from_slice(Line::TRAILING_COLUMNS);
     all
 };
 const HISTORY_IN_TABLE: &[&str] =
@@ -110,7 +110,7 @@ pub async fn run(
         for line in &lines {
             let mut cells = line.cells();
             cells.push(movement_cell(line.words, format));
-            cells.extend(line.last_cells());
+            cells.extend(line.trailing_cells());
             let reference = shown_reference(&line.movement.entry.payment, &line.texts);
             let in_table = (format == Format::Table).then(|| ("reference", reference.into()));
             rows.push_named(HISTORY_COLUMNS.into_iter().zip(cells).chain(in_table));

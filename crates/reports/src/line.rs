@@ -67,12 +67,19 @@ impl Line {
         "exchange_counterparty_account",
     ];
 
-    /// The last columns of a statement.
-    pub const LAST_COLUMNS: [&str; Self::TEXT_COLUMNS.len() + Self::EXCHANGE_COLUMNS.len() + 1] = {
-        let mut all = ["withdrawal"; _];
-        let (texts, rest) = all.split_at_mut(Self::TEXT_COLUMNS.len());
+    /// The last columns of a statement in release 0.3. The length is part of the type, so it stays.
+    pub const LAST_COLUMNS: [&str; Self::TEXT_COLUMNS.len() + Self::EXCHANGE_COLUMNS.len()] = {
+        let mut all = [""; _];
+        let (texts, exchange) = all.split_at_mut(Self::TEXT_COLUMNS.len());
         texts.copy_from_slice(&Self::TEXT_COLUMNS);
-        rest.split_at_mut(Self::EXCHANGE_COLUMNS.len()).0.copy_from_slice(&Self::EXCHANGE_COLUMNS);
+        exchange.copy_from_slice(&Self::EXCHANGE_COLUMNS);
+        all
+    };
+
+    /// The last columns of a statement. A release can add to them.
+    pub const TRAILING_COLUMNS: &[&str] = &{
+        let mut all = ["withdrawal"; Self::LAST_COLUMNS.len() + 1];
+        all.split_at_mut(Self::LAST_COLUMNS.len()).0.copy_from_slice(&Self::LAST_COLUMNS);
         all
     };
 
@@ -150,8 +157,14 @@ impl Line {
             end.map(|it| it.currency.as_str()),
             end.map(|it| it.label.as_str()),
             end.map(|it| it.account.to_string()),
-            self.texts.withdrawal.as_ref().map(|it| it.id.as_str()),
         ]);
+        all
+    }
+
+    /// One cell for each of [`Line::TRAILING_COLUMNS`].
+    pub fn trailing_cells(&self) -> Vec<Cell> {
+        let mut all = self.last_cells();
+        all.push(self.texts.withdrawal.as_ref().map(|it| it.id.as_str()).into());
         all
     }
 
@@ -182,6 +195,9 @@ impl Line {
         object
     }
 }
+
+// Programs written against release 0.3 can name this type.
+const _: [&str; 9] = Line::LAST_COLUMNS;
 
 /// The account and the money of an [`OtherEnd`]. Other movements cause no read.
 pub(crate) async fn read_other_end(

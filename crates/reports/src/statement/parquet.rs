@@ -22,11 +22,11 @@ const GROUP_ROWS: usize = 16_384;
 const GROUP_BYTES: usize = 8 << 20;
 /// Sixteen bytes hold 38 digits. A balance on the way is a sum of up to five checked amounts.
 const DIGITS_MAX: usize = 37;
-const COLUMNS: [&str; 14 + Line::LAST_COLUMNS.len()] = {
+const COLUMNS: [&str; 14 + Line::TRAILING_COLUMNS.len()] = {
     let mut all = ["balance"; _];
     all[13] = "movement";
     all.split_at_mut(12).0.copy_from_slice(Line::COLUMNS);
-    all.split_at_mut(14).1.copy_from_slice(&Line::LAST_COLUMNS);
+    all.split_at_mut(14).1.copy_from_slice(Line::TRAILING_COLUMNS);
     all
 };
 
@@ -119,7 +119,7 @@ impl<W: Write + Send> Writer for Parquet<W> {
     fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let cells = line.cells().into_iter().map(crate::Cell::into_plain);
         let cells = cells.chain([balance.to_string(), line.words.movement.to_owned()]);
-        let cells = cells.chain(line.last_cells().into_iter().map(crate::Cell::into_plain));
+        let cells = cells.chain(line.trailing_cells().into_iter().map(crate::Cell::into_plain));
         for (column, text) in self.columns.iter_mut().zip(cells) {
             self.bytes += text.len();
             match column {

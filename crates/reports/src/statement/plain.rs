@@ -109,7 +109,7 @@ impl<W: Write> Csv<W> {
             _ => String::new(),
         });
         let cells = cells.map(Cell::from).chain(cells![of.money(minor), of.height.to_string(), ""]);
-        self.row(cells, Line::LAST_COLUMNS.map(|_| Cell::from("")).into())
+        self.row(cells, Line::TRAILING_COLUMNS.iter().map(|_| Cell::from("")).collect())
     }
 }
 
@@ -117,7 +117,7 @@ impl<W: Write> Writer for Csv<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
         let header = Line::COLUMNS.iter().copied().map(Cell::from);
         let header = header.chain(cells!["balance", "as_of_height", "movement"]);
-        self.row(header, Line::LAST_COLUMNS.map(Cell::from).into())?;
+        self.row(header, Line::TRAILING_COLUMNS.iter().copied().map(Cell::from).collect())?;
         self.balance(summary, "opening_balance", summary.period.start, summary.opening)
     }
 
@@ -125,7 +125,7 @@ impl<W: Write> Writer for Csv<W> {
         let more = cells![summary.money(balance), "", line.words.movement];
         let mut cells = line.cells();
         cells[0] = summary.zone.iso(line.movement.entry.time).into();
-        self.row(cells.into_iter().chain(more), line.last_cells())
+        self.row(cells.into_iter().chain(more), line.trailing_cells())
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
