@@ -13,6 +13,7 @@ pub enum Outcome {
     /// This request moved nothing. An earlier one with the same id or key may have.
     NotAccepted,
     /// It may be paid, now or later. Repeat the request with the same id or key.
+    /// A payment's key expires after 24 hours.
     Unknown,
 }
 
@@ -25,6 +26,7 @@ pub struct ProblemType {
     pub title: &'static str,
     /// `refused`: final, nothing is paid. `not_accepted`: this request moved nothing, but an earlier
     /// one may have. `unknown`: repeat with the same id or key.
+    /// A payment's key expires after 24 hours.
     pub outcome: Outcome,
 }
 

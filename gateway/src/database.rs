@@ -62,8 +62,8 @@ impl From<Error> for Problem {
         if LOGGED_SECOND.swap(second, Ordering::Relaxed) != second {
             tracing::warn!("a request has failed: {error}");
         }
-        Code::Unavailable
-            .because("the institution's database cannot be used now")
-            .and("repeat the request, with the same id or key")
+        Code::Unavailable.because("the institution's database cannot be used now").and(
+            "repeat the request, with the same id or key. A payment's key expires after 24 hours",
+        )
     }
 }

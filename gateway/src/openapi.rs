@@ -15,7 +15,9 @@ use crate::routes;
         version = "1",
         description = "Payments, refunds, holds and balances of one institution. Only status 201 \
                        means done, and only 402 means refused for good. After anything else, \
-                       repeat the request with the same id or idempotency key. Amounts are strings \
+                       repeat the request with the same id or idempotency key. A payment's key \
+                       expires 24 hours after its first use, and the same request then pays again: \
+                       stop retrying 11 minutes earlier. Amounts are strings \
                        in minor units.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
@@ -29,8 +31,8 @@ const OF_ALL: &[(u16, &str)] = &[
     (403, "The key lacks the right."),
     (404, "There is no such thing. With `not_seen` it may still come."),
     (429, "Overloaded, or `no_headroom`. Repeat after `Retry-After`."),
-    (503, "Unknown. Repeat with the same id or key."),
-    (504, "Unknown. Repeat with the same id or key."),
+    (503, "Unknown. Repeat with the same id or key. A payment's key expires after 24 hours."),
+    (504, "Unknown. Repeat with the same id or key. A payment's key expires after 24 hours."),
 ];
 const OF_WRITES: &[(u16, &str)] = &[
     (402, "Refused for good. `code` says why."),

@@ -46,7 +46,7 @@ impl Identity {
         if id.is_none() && key.is_none() {
             return Err(Code::IdempotencyMissing.because(
                 "send an idempotency key, such as your order's number, or a UUIDv7 as `id`: \
-                 only then can you repeat the request without paying twice",
+                 only then can you repeat the request without paying twice. A key expires after 24 hours",
             ));
         }
         Ok(Self { id, key })

@@ -69,7 +69,7 @@ impl Act {
         }
         if is_undecided(&problem) {
             let text = "There is no answer yet, so it may have been done. Do not begin anew. \
-                        This button repeats the same request, which counts only once.";
+                        This button repeats the same request, which counts only once within 24 hours.";
             return self.failed(visit, &problem, "Not known yet", text);
         }
         self.failed(visit, &problem, "That did not work", &reason(&problem))

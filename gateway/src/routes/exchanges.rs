@@ -316,7 +316,9 @@ async fn explained(
         .into_iter()
         .any(|it| problem.is(it))
     {
-        problem.and("repeat it with a new quote and the same idempotency key").at("quote")
+        problem
+            .and("repeat it with a new quote and the same idempotency key, within its 24 hours")
+            .at("quote")
     } else if problem.is(QuoteUsed) || problem.is(Code::AmountOverLimit) {
         problem.at("quote")
     } else {

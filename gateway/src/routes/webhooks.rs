@@ -53,7 +53,8 @@ pub struct Limit {
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "it only describes the header")]
 pub struct OptionalKey {
-    /// Any text. A repetition with the same key changes nothing.
+    /// Any text. A repetition with the same key changes nothing while the webhook exists. It keeps
+    /// the keys of its last 64 replays and 8 rotations.
     #[param(rename = "Idempotency-Key", min_length = 1, max_length = 255, nullable = false)]
     key: Option<String>,
 }

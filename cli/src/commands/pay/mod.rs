@@ -57,7 +57,8 @@ pub struct PayArguments {
     name: Option<String>,
     /// Pay an exchange from `tributary quote`, in place of payer, payee and amount. A quote pays once.
     ///
-    /// If you may try again with a new quote, give each attempt the same --key.
+    /// If you may try again with a new quote, give each attempt the same --key. It expires after 24
+    /// hours, or after --keep-key.
     #[arg(long, value_name = "TEXT")]
     #[arg(conflicts_with_all = ["from", "address", "asset", "order", "payer_type", "payee_type"])]
     quote: Option<Offer>,

@@ -232,6 +232,10 @@ impl Report {
         match self.id.filter(|_| !submission.is_repeatable()) {
             _ if !is_open => {}
             Some(id) => tell(&format!("To retry without paying twice, add: --id {id}")),
+            None if options.key.is_some() => tell(
+                "To retry without paying twice, repeat the same command. The key expires 24 hours \
+                 after its first use, or after --keep-key: stop retrying 11 minutes earlier.",
+            ),
             None => tell("To retry without paying twice, repeat the same command."),
         }
         match self.status {

@@ -29,7 +29,8 @@ impl Request {
     /// The payer of the quotes pays their payee, all or none. It needs version 8 of the rules.
     ///
     /// Its [`Key`] follows from the quotes, so the same quotes always give the same answer. If you may repeat a
-    /// payment with **new** quotes, give every attempt the same key of your own: then at most one of them pays.
+    /// payment with **new** quotes, give every attempt the same key of your own: then at most one of them pays,
+    /// until the key expires: by default after 24 hours.
     ///
     /// # Errors
     /// [`BrokenPath`].

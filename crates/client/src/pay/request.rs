@@ -79,7 +79,7 @@ impl Request {
         Self { payment, terms, has_terms: true, owner_signature: None }
     }
 
-    /// The same request, carried out once for this key.
+    /// The same request, carried out once until this key expires: by default after 24 hours.
     #[inline]
     pub fn with_key(self, key: Key) -> Self {
         let terms = Terms { key: Some(key.0), ..self.terms };
