@@ -178,21 +178,23 @@ impl IntoResponse for Problem {
 /// The SDK's reason names addresses and processes, so only the log gets it.
 pub fn unanswered(code: Code, reason: &dyn Display) -> Problem {
     tracing::debug!("no answer of the cluster: {reason}");
-    code.because("repeat the request, with the same id or key")
+    code.because(
+        "repeat the request, with the same id or key. A payment's key expires after 24 hours",
+    )
 }
 
 /// The outcome stays `unknown`, because an earlier request may have had the same id or key.
 pub fn unsigned() -> Problem {
     Code::Unavailable
         .because("this request was not executed, because the router's key device does not sign")
-        .and("repeat it, with the same id or key")
+        .and("repeat it, with the same id or key. A payment's key expires after 24 hours")
 }
 
 /// The chain has refused for a cause that can pass, and one of its validators could execute the request then.
 pub fn not_final(cause: &dyn Display) -> Problem {
     Code::Unavailable
         .because(format!("it is not accepted for now, but may still execute ({cause})"))
-        .and("repeat it, with the same id or key")
+        .and("repeat it, with the same id or key. A payment's key expires after 24 hours")
 }
 
 impl From<AskError> for Problem {
