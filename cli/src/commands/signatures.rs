@@ -25,11 +25,10 @@ use tributary_service::keys::Signer;
 use tributary_types::codec::{Encode as _, decode_exact};
 
 use self::names::ClaimedNames;
-pub use self::words::in_words;
 use crate::confirm::confirm_signing;
 use crate::deploy::files::{read_json, write_json};
 use crate::exit::{WrongUsage, tell};
-use crate::times::iso;
+use crate::times::{iso, period_text};
 
 const WHAT: &str = "file of signatures";
 
@@ -387,4 +386,13 @@ impl SignatureFile {
 
 fn read_terms(bytes: &[u8]) -> Result<Terms> {
     decode_exact(bytes).with_context(|| format!("the terms in the {WHAT} are damaged"))
+}
+
+pub fn in_words(Signers { keys, threshold, reset_delay_ms }: &Signers) -> String {
+    let reset = match reset_delay_ms {
+        Some(delay_ms) => format!("can reset them after {}", period_text(*delay_ms)),
+        None => "cannot reset them".to_owned(),
+    };
+    let lines: Vec<_> = keys.iter().map(|key| format!("\n  {key}")).collect();
+    format!("{threshold} of these keys must sign, and the institution {reset}:{}", lines.concat())
 }

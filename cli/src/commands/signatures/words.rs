@@ -3,10 +3,10 @@
 use anyhow::{Result, bail};
 use tributary_chain::terms::{ExchangeTerms, legs};
 use tributary_client::compliance::Measure;
-use tributary_client::{AccountId, Payment, Purpose, Signers, SignersChange, SignersOrder};
+use tributary_client::{AccountId, Payment, Purpose, SignersChange, SignersOrder};
 
 use super::names::CheckedNames;
-use super::{Subject, WHAT, read_terms};
+use super::{Subject, WHAT, in_words, read_terms};
 use crate::times::{iso, period_text};
 
 impl Subject {
@@ -102,13 +102,4 @@ fn outer_legs(record: &Payment, terms: &ExchangeTerms) -> Result<[Payment; 2]> {
         bail!("the quotes in the {WHAT} do not belong to its payment");
     };
     Ok([*first, *last])
-}
-
-pub fn in_words(Signers { keys, threshold, reset_delay_ms }: &Signers) -> String {
-    let reset = match reset_delay_ms {
-        Some(delay_ms) => format!("can reset them after {}", period_text(*delay_ms)),
-        None => "cannot reset them".to_owned(),
-    };
-    let lines: Vec<_> = keys.iter().map(|key| format!("\n  {key}")).collect();
-    format!("{threshold} of these keys must sign, and the institution {reset}:{}", lines.concat())
 }
