@@ -57,7 +57,10 @@ pub async fn run(
     check_can_leave(&before, listing.root, machine, options)?;
     let view = look_at_processes(listing.root).await?;
     let own = before.iter().filter(|it| machine_of(it) == machine).map(|it| it.name.as_str());
-    stops::check_no_detour(&view, &own.collect::<Vec<_>>())?;
+    // A node without a seat carries no detour, and a false report must not keep its keys valid.
+    let has_seat =
+        |node: &&str| view.chains.iter().flat_map(|it| &it.replicas).any(|it| it.node == *node);
+    stops::check_no_detour(&view, &own.filter(has_seat).collect::<Vec<_>>())?;
     let revocation = Revocation::plan(&listing, &before, &view, machine).await?;
     if !dry_run {
         moves::finish_open(&mut listing).await?;
