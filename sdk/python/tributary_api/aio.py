@@ -252,6 +252,9 @@ class AsyncClient(AsyncCalls):
     async def erase_merchant_texts(self, merchant: str) -> None:
         await self._send(target("DELETE /v1/merchants/{merchant}/texts", merchant), parse=bytes)
 
+    async def erase_merchant_payment_texts(self, merchant: str) -> None:
+        await self._send(target("DELETE /v1/merchants/{merchant}/payment-texts", merchant), parse=bytes)
+
     async def set_float(self, merchant: str, marks: m.MerchantFloat) -> m.MerchantFloat:
         request = target("POST /v1/merchants/{merchant}/float", merchant)
         return cast(m.MerchantFloat, await self._send(request, marks))

@@ -93,6 +93,7 @@ AssetList = TypedDict("AssetList", {
 })
 
 BankTransfer = TypedDict("BankTransfer", {
+    "already_sent": NotRequired['bool | None'],
     "bank_reference": NotRequired['str | None'],
 })
 
@@ -151,6 +152,8 @@ ConfirmedWire = TypedDict("ConfirmedWire", {
 })
 
 Customer = TypedDict("Customer", {
+    "blocked_amount": NotRequired['int | None'],
+    "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
@@ -259,6 +262,7 @@ DryRun = TypedDict("DryRun", {
     "refusal": NotRequired['str | None'],
     "rule": NotRequired['PolicyRule'],
     "signing_hash": 'str',
+    "warning": NotRequired['str | None'],
 })
 
 DueFee = TypedDict("DueFee", {
@@ -416,6 +420,8 @@ LiftedOrder = TypedDict("LiftedOrder", {
 })
 
 ListedCustomer = TypedDict("ListedCustomer", {
+    "blocked_amount": NotRequired['int | None'],
+    "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
@@ -439,6 +445,8 @@ ListedParty = TypedDict("ListedParty", {
 })
 
 Merchant = TypedDict("Merchant", {
+    "blocked_amount": NotRequired['int | None'],
+    "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
@@ -786,6 +794,8 @@ OpenReset = TypedDict("OpenReset", {
 })
 
 Opened = TypedDict("Opened", {
+    "blocked_amount": NotRequired['int | None'],
+    "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
@@ -882,6 +892,8 @@ Payment = TypedDict("Payment", {
     "until": NotRequired['str | None'],
     "url": NotRequired['str | None'],
     "void_of": NotRequired['str | None'],
+    "warning": NotRequired['str | None'],
+    "withdrawal": NotRequired['str | None'],
 })
 
 PaymentDocument = TypedDict("PaymentDocument", {
@@ -991,6 +1003,8 @@ Problem = TypedDict("Problem", {
     "status": 'int',
     "title": 'str',
     "detail": 'str',
+    "fees": NotRequired['list[Fee] | None'],
+    "fees_missing": NotRequired['bool | None'],
     "field": NotRequired['str | None'],
     "first_exchange": NotRequired['Exchange'],
     "first_id": NotRequired['str | None'],
@@ -1199,6 +1213,8 @@ SplitRefundStatus: TypeAlias = 'Literal["refunded", "pending", "incomplete"]'
 Status: TypeAlias = 'Literal["committed", "pending", "refused", "held", "voided"]'
 
 StatusOfAccount = TypedDict("StatusOfAccount", {
+    "blocked_amount": NotRequired['int | None'],
+    "is_blocked": NotRequired['bool | None'],
     "id": 'str',
     "status": 'str',
 })
@@ -1288,6 +1304,7 @@ Withdrawal = TypedDict("Withdrawal", {
     "description": NotRequired['str | None'],
     "id": 'str',
     "is_lost": 'bool',
+    "is_owed": 'bool',
     "is_recovered": 'bool',
     "metadata": NotRequired['dict[str, str] | None'],
     "payment": NotRequired['str | None'],
@@ -1296,6 +1313,7 @@ Withdrawal = TypedDict("Withdrawal", {
     "replayed": 'bool',
     "requested_at": 'str',
     "return_payment": NotRequired['str | None'],
+    "return_refusal": NotRequired['str | None'],
     "returnable_until": 'str',
     "returned_at": NotRequired['str | None'],
     "sent_at": NotRequired['str | None'],
@@ -1341,6 +1359,7 @@ ListCustomersQuery = TypedDict("ListCustomersQuery", {
 GetCustomerStatementQuery = TypedDict("GetCustomerStatementQuery", {
     "from": NotRequired['str'],
     "to": NotRequired['str'],
+    "time_zone": NotRequired['str'],
     "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
 })
 
@@ -1369,6 +1388,7 @@ ListHoldsQuery = TypedDict("ListHoldsQuery", {
     "state": NotRequired['str'],
     "from": NotRequired['str'],
     "before": NotRequired['str'],
+    "time_zone": NotRequired['str'],
     "reference": NotRequired['str'],
     "metadata": NotRequired['str'],
     "limit": NotRequired['int'],
@@ -1415,6 +1435,7 @@ ListMerchantKeysQuery = TypedDict("ListMerchantKeysQuery", {
 GetStatementQuery = TypedDict("GetStatementQuery", {
     "from": NotRequired['str'],
     "to": NotRequired['str'],
+    "time_zone": NotRequired['str'],
     "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
 })
 
@@ -1434,6 +1455,7 @@ ListPaymentsQuery = TypedDict("ListPaymentsQuery", {
     "merchant": NotRequired['str'],
     "from": NotRequired['str'],
     "before": NotRequired['str'],
+    "time_zone": NotRequired['str'],
     "status": NotRequired['str'],
     "reference": NotRequired['str'],
     "limit": NotRequired['int'],
@@ -1528,6 +1550,10 @@ ListWithdrawalsQuery = TypedDict("ListWithdrawalsQuery", {
     "customer": NotRequired['str'],
     "state": NotRequired['str'],
     "lost": NotRequired['bool'],
+    "owed": NotRequired['bool'],
+    "from": NotRequired['str'],
+    "before": NotRequired['str'],
+    "time_zone": NotRequired['str'],
     "limit": NotRequired['int'],
     "cursor": NotRequired['str'],
 })
@@ -1536,4 +1562,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/exchanges", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "POST /v1/exchanges", "GET /v1/exchanges/{id}", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/quotes", "GET /v1/rates", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/exchanges", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "POST /v1/exchanges", "GET /v1/exchanges/{id}", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "DELETE /v1/merchants/{merchant}/payment-texts", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/quotes", "GET /v1/rates", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

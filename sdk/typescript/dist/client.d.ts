@@ -90,6 +90,7 @@ export declare class Client {
     unfreezeMerchant(merchant: string): Promise<m.StatusOfAccount>;
     closeMerchant(merchant: string): Promise<m.StatusOfAccount>;
     eraseMerchantTexts(merchant: string): Promise<void>;
+    eraseMerchantPaymentTexts(merchant: string): Promise<void>;
     setFloat(merchant: string, marks: m.MerchantFloat): Promise<m.MerchantFloat>;
     /** Only this reply has the `key`. The request is not repeated. */
     createMerchantKey(merchant: string, rights: m.NewMerchantKey): Promise<m.ApiKey>;

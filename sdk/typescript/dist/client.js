@@ -251,6 +251,9 @@ export class Client {
     async eraseMerchantTexts(merchant) {
         await this.#file(target("DELETE /v1/merchants/{merchant}/texts", merchant));
     }
+    async eraseMerchantPaymentTexts(merchant) {
+        await this.#file(target("DELETE /v1/merchants/{merchant}/payment-texts", merchant));
+    }
     async setFloat(merchant, marks) {
         return this.#send({ ...target("POST /v1/merchants/{merchant}/float", merchant), body: structuredClone(marks) });
     }

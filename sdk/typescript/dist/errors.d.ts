@@ -8,7 +8,7 @@ export declare abstract class TributaryError extends Error {
     readonly field: string | undefined;
     constructor(message: string, problem?: Problem | undefined);
 }
-/** The payment is on its way, and can still be refused. Repeat it later with the same key. */
+/** It is on its way, and can still be refused. Repeat with the same key, within 24 hours. */
 export declare class PendingError extends TributaryError {
     readonly payment: Payment;
     readonly outcome = "pending";

@@ -13,7 +13,7 @@ export class TributaryError extends Error {
         this.field = problem?.field ?? undefined;
     }
 }
-/** The payment is on its way, and can still be refused. Repeat it later with the same key. */
+/** It is on its way, and can still be refused. Repeat with the same key, within 24 hours. */
 export class PendingError extends TributaryError {
     payment;
     outcome = "pending";

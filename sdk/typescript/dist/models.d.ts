@@ -75,6 +75,7 @@ export interface AssetList {
     data: Array<Asset>;
 }
 export interface BankTransfer {
+    already_sent?: boolean | null;
     bank_reference?: string | null;
 }
 export interface BatchResult {
@@ -124,6 +125,8 @@ export interface ConfirmedWire {
     wire: Wire;
 }
 export interface Customer {
+    blocked_amount?: bigint | null;
+    is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
     metadata?: Record<string, string> | null;
@@ -219,6 +222,7 @@ export interface DryRun {
     refusal?: string | null;
     rule?: PolicyRule;
     signing_hash: string;
+    warning?: string | null;
 }
 export interface DueFee {
     amount: bigint;
@@ -356,6 +360,8 @@ export interface LiftedOrder {
     regulator: string;
 }
 export interface ListedCustomer {
+    blocked_amount?: bigint | null;
+    is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
     metadata?: Record<string, string> | null;
@@ -377,6 +383,8 @@ export interface ListedParty {
     remarks: string;
 }
 export interface Merchant {
+    blocked_amount?: bigint | null;
+    is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
     metadata?: Record<string, string> | null;
@@ -685,6 +693,8 @@ export interface OpenReset {
     signers: SignerKeys;
 }
 export interface Opened {
+    blocked_amount?: bigint | null;
+    is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
     metadata?: Record<string, string> | null;
@@ -772,6 +782,8 @@ export interface Payment {
     until?: string | null;
     url?: string | null;
     void_of?: string | null;
+    warning?: string | null;
+    withdrawal?: string | null;
 }
 export interface PaymentDocument {
     document: string;
@@ -863,6 +875,8 @@ export interface Problem {
     status: number;
     title: string;
     detail: string;
+    fees?: Array<Fee> | null;
+    fees_missing?: boolean | null;
     field?: string | null;
     first_exchange?: Exchange;
     first_id?: string | null;
@@ -1041,6 +1055,8 @@ export interface SplitRefund {
 export type SplitRefundStatus = "refunded" | "pending" | "incomplete";
 export type Status = "committed" | "pending" | "refused" | "held" | "voided";
 export interface StatusOfAccount {
+    blocked_amount?: bigint | null;
+    is_blocked?: boolean | null;
     id: string;
     status: string;
 }
@@ -1119,6 +1135,7 @@ export interface Withdrawal {
     description?: string | null;
     id: string;
     is_lost: boolean;
+    is_owed: boolean;
     is_recovered: boolean;
     metadata?: Record<string, string> | null;
     payment?: string | null;
@@ -1127,6 +1144,7 @@ export interface Withdrawal {
     replayed: boolean;
     requested_at: string;
     return_payment?: string | null;
+    return_refusal?: string | null;
     returnable_until: string;
     returned_at?: string | null;
     sent_at?: string | null;
@@ -1165,6 +1183,7 @@ export interface ListCustomersQuery {
 export interface GetCustomerStatementQuery {
     from?: string;
     to?: string;
+    time_zone?: string;
     format?: "json" | "csv" | "camt.053" | "parquet";
 }
 export interface ListEventsQuery {
@@ -1189,6 +1208,7 @@ export interface ListHoldsQuery {
     state?: string;
     from?: string;
     before?: string;
+    time_zone?: string;
     reference?: string;
     metadata?: string;
     limit?: number;
@@ -1227,6 +1247,7 @@ export interface ListMerchantKeysQuery {
 export interface GetStatementQuery {
     from?: string;
     to?: string;
+    time_zone?: string;
     format?: "json" | "csv" | "camt.053" | "parquet";
 }
 export interface ListOrdersQuery {
@@ -1243,6 +1264,7 @@ export interface ListPaymentsQuery {
     merchant?: string;
     from?: string;
     before?: string;
+    time_zone?: string;
     status?: string;
     reference?: string;
     limit?: number;
@@ -1319,10 +1341,14 @@ export interface ListWithdrawalsQuery {
     customer?: string;
     state?: string;
     lost?: boolean;
+    owed?: boolean;
+    from?: string;
+    before?: string;
+    time_zone?: string;
     limit?: number;
     cursor?: string;
 }
 export interface ReturnWithdrawalQuery {
     unsent?: boolean;
 }
-export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
+export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "DELETE /v1/merchants/{merchant}/payment-texts" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
