@@ -122,11 +122,28 @@ impl StoredOrder {
             return Ok(());
         };
         let notice = Notice { document, payment: Some(NoticedPayment { id, payer, payee }) };
-        notify(client, payee.institution(), &notice).await.inspect_err(|problem| {
-            if problem.is(Code::WrongState) {
-                tracing::warn!("the message of payment {id} is not taken: {:?}", problem.0.detail);
-            }
-        })
+        let problem = match notify(client, payee.institution(), &notice).await {
+            Err(problem) if problem.is(Code::WrongState) => problem,
+            other => return other,
+        };
+        if self.has_lost_message(client, id, if payer.is_user() { payer } else { payee }).await? {
+            tracing::warn!("a restore of the database has lost the message of payment {id}");
+            return Ok(());
+        }
+        tracing::warn!("the message of payment {id} is not taken: {:?}", problem.0.detail);
+        Err(problem)
+    }
+
+    /// A retry after a restore stores the message with a new salt, so no bank will ever take it.
+    async fn has_lost_message(
+        &self,
+        client: &Client,
+        id: PaymentId,
+        customer: AccountId,
+    ) -> Result<bool, Problem> {
+        let Some((payment, _)) = client.payment_at(customer, id).await? else { return Ok(false) };
+        let both = client.prove_document(&payment).await?.zip(self.content.plan);
+        Ok(both.is_some_and(|(paid, plan)| paid.fingerprint != plan.fingerprint))
     }
 
     /// What the ledger keeps under the order's key.

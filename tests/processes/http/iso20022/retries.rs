@@ -6,11 +6,12 @@ use std::process::Command;
 
 use serde_json::json;
 use tributary_client::wall_clock;
+use tributary_database::Database;
 use tributary_reports::times::{DAY_MS, iso};
 
 use super::messages::{Transfer, give_back, transfers};
-use super::{ALPHA, BRAVO, Bank, all, to_bob};
-use crate::cluster::{Cluster, scratch};
+use super::{ALPHA, BRAVO, Bank, WAIT, all, to_bob};
+use crate::cluster::{Cluster, scratch, wait_until};
 use crate::versions::release::{Programs, THIRD};
 
 pub fn no_version_pays_twice(cluster: &Cluster) {
@@ -40,8 +41,15 @@ pub fn no_version_pays_twice(cluster: &Cluster) {
     drop(bravo);
     fs::remove_dir_all(&database).unwrap();
     copy(&backup, &database);
-    assert_eq!(payments(&Bank::start(cluster, "bravo", BRAVO)), first);
+    let bravo = Bank::start(cluster, "bravo", BRAVO);
+    assert_eq!(payments(&bravo), first);
     alpha.has("dan", 9_000);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    let database = Database::of_directory(database.parent().unwrap()).unwrap();
+    wait_until("no order stays open for its lost message", WAIT, || {
+        runtime.block_on(database.open_iso_rows(1)).unwrap()[0] == 0
+    });
 }
 
 fn conditions_stop_only_new_orders(old: &Bank, new: &Bank) {
