@@ -37,6 +37,8 @@ pub(super) struct Source {
     movements: Movements,
     /// After one failure, no further page waits for the database.
     has_failed: bool,
+    /// The same for the ledger's check of withdrawals.
+    are_linked: bool,
 }
 
 enum Movements {
@@ -90,7 +92,7 @@ impl Source {
             lacks_texts: false,
         };
         let has_failed = texts.as_ref().is_some_and(|it| it.has_failed);
-        Ok((Self { labels, texts, movements, has_failed }, summary))
+        Ok((Self { labels, texts, movements, has_failed, are_linked: true }, summary))
     }
 
     /// Each with the balance after it. It is empty at the end.
@@ -113,7 +115,6 @@ impl Source {
             page.iter().map(|(it, _)| (it.entry.payment, it.counterparty)).unzip();
         parties.extend(other_ends.iter().flatten().map(|it| it.0));
         self.labels.prefetch(&parties).await;
-        let mut are_linked = true;
         let all: Vec<Texts> = match &self.texts {
             None => payments.iter().map(|it| Texts::of_block(&it.reference)).collect(),
             Some(_) if self.has_failed => {
@@ -122,7 +123,7 @@ impl Source {
             Some(TextSource { database, .. }) => {
                 let subjects: Vec<_> = payments.iter().map(Subject::from).collect();
                 let withdrawals = Withdrawals { client: self.labels.client(), database };
-                are_linked = withdrawals.confirm_bookings(&subjects).await;
+                self.are_linked = self.are_linked && withdrawals.confirm_bookings(&subjects).await;
                 texts::read_within(database, &subjects, texts::READ_TIME_MAX).await
             }
         };
@@ -134,7 +135,7 @@ impl Source {
             let is_hash = texts
                 == Texts { withdrawal: texts.withdrawal.clone(), ..Texts::default() }
                 && movement.entry.payment.reference.0 != [0; 16];
-            let lacks_link = !are_linked
+            let lacks_link = !self.are_linked
                 && Withdrawals::may_lack_link(&Subject::from(&movement.entry.payment), &texts);
             let mut line = Line::with_other_end(&mut self.labels, movement, other_end).await?;
             line.texts = Texts { metadata: texts.metadata.filter(|_| with_metadata), ..texts };
