@@ -128,7 +128,10 @@ pub async fn propose_command<T>(
     let has_charter = read_all(&client).await?.charter().is_some();
     ensure!(has_charter, "nothing was proposed: {}", words::NO_CHARTER);
     let Err(error) = command.await else {
-        tell("The command needed no further approval, and has run.");
+        tell(match arguments.words.iter().any(|word| word.to_str() == Some("--dry-run")) {
+            true => "This was a dry run, so nothing was proposed or changed.",
+            false => "The command needed no further approval, and has run.",
+        });
         return Ok(());
     };
     let NeedsResolution { actions, .. } = error.downcast()?;

@@ -70,6 +70,7 @@ fn under_a_charter_a_member_adds_machines_alone_and_validators_move_by_resolutio
     second.says("tributary deploy join bundle.json --start", 0, "The charter's anchor is");
     bravo.says("tributary machines set-address alpha-2 10.30.0.1", 1, "needs 2 members");
     alpha.says("tributary machines spread --dry-run", 0, "1 0 alpha-shard alpha-2-shard");
+    alpha.says("tributary propose -- machines spread --dry-run", 0, "nothing was proposed");
     alpha.says("tributary machines spread", 1, "needs 2 members");
     assert_eq!(pass(&mut alpha, &mut bravo, "machines spread"), 2);
     alpha.says("tributary pay issuer ann 1.00", 0, "committed");
