@@ -89,6 +89,11 @@ pub async fn run(
     tell(&format!(
         "{machine} has left the cluster. Switch it off, and wipe its disks and its /etc/tributary."
     ));
+    if before.iter().any(|it| it.kind == ProcessKind::Router && machine_of(it) == machine) {
+        tell(
+            "Take its router out of `routers` in each client.toml, or front-ends go on trying it.",
+        );
+    }
     list(&processes, format)
 }
 

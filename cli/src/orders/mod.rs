@@ -5,12 +5,16 @@ pub mod regulators;
 mod show;
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::compliance::{Measure, OrderName, Regulator, RegulatorOrder};
-use tributary_client::{AccountClass, AccountName, AmountText, AssetCode, Client, wall_clock};
+use tokio::time::timeout;
+use tributary_client::compliance::{Measure, OrderName, Regulator, RegulatorOrder, SignedOrder};
+use tributary_client::{
+    AccountClass, AccountName, AmountText, AssetCode, Client, PaymentId, wall_clock,
+};
 use tributary_types::millis;
 
 use self::account::{AccountArguments, OrderedAccount};
@@ -21,6 +25,8 @@ use crate::exit::{WrongUsage, tell};
 use crate::names::{self, Name};
 use crate::output::Format;
 use crate::times::parse_period;
+
+const SILENT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub enum OrdersCommand {
@@ -123,13 +129,24 @@ pub async fn run(
              run `orders block` first, and then repeat this command"
         );
     }
-    let operation = definite(client.compliance().enforce(signed).await)?;
+    let operation = enforce(client, signed).await?;
     if executed.is_some() {
         tell("This order was executed before, and not again.");
     }
     let proof = arguments.proof.as_deref();
     let shown = show::after(client, root, (&order, operation), proof, format).await;
     shown.context("the order is executed, but cannot be shown: repeat the command")
+}
+
+async fn enforce(client: &Client, order: SignedOrder) -> Result<PaymentId> {
+    let mut enforced = pin!(client.compliance().enforce(order));
+    if let Ok(outcome) = timeout(SILENT_WAIT_MAX, &mut enforced).await {
+        return definite(outcome);
+    }
+    tell(
+        "Waiting for the chains to confirm the order. `tributary status` shows whether one is down.",
+    );
+    definite(enforced.await)
 }
 
 async fn regulator(
