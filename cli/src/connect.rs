@@ -17,6 +17,8 @@ use crate::exit::tell;
 /// How long to wait for a router: enough for one that restarts, and a turn for each.
 const CONNECT_WAIT: Duration = Duration::from_secs(3);
 const CONNECT_WAIT_PER_ROUTER: Duration = Duration::from_millis(1_200);
+/// The default of `--timeout`. Whoever gives more also wants to wait longer for a router.
+const USUAL_TIMEOUT: Duration = Duration::from_secs(60);
 const CLOCK_WAIT: Duration = Duration::from_secs(1);
 /// A larger difference between the clocks gets a warning.
 pub const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(10);
@@ -33,7 +35,7 @@ pub fn use_observer(name: Option<String>) {
 }
 
 pub async fn connect(root: &Path) -> Result<Client> {
-    connect_within(root, Duration::MAX).await
+    connect_within(root, USUAL_TIMEOUT).await
 }
 
 /// Waits for a router no longer than `limit`.
@@ -46,7 +48,7 @@ pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
     let observer = config.observer.clone();
     let (deadline, routers) = (config.deadline, u32::try_from(config.router_count())?);
     let wait = CONNECT_WAIT + CONNECT_WAIT_PER_ROUTER * routers;
-    let wait = limit.min(if observer.is_some() { OBSERVER_WAIT } else { wait });
+    let wait = fit_to(limit, if observer.is_some() { OBSERVER_WAIT } else { wait });
     let client = match Client::connect(ClientConfig { deadline: wait, ..config }).await {
         Err(error @ ConnectError::Ask(AskError::Unreachable { .. })) => {
             if let Some(name) = observer {
@@ -69,6 +71,10 @@ pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
         tell_heights(&client, &name).await?;
     }
     Ok(client.with_deadline(deadline))
+}
+
+fn fit_to(limit: Duration, wait: Duration) -> Duration {
+    limit.min(wait.saturating_add(limit.saturating_sub(USUAL_TIMEOUT)))
 }
 
 fn for_observer(config: ClientConfig, root: &Path, name: Option<&str>) -> Result<ClientConfig> {
@@ -98,4 +104,15 @@ async fn tell_heights(client: &Client, name: &str) -> Result<()> {
         tell(&format!("Read from {name}: {heights}. Its newest block is of {time}."));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_timeout_outlasts_the_restart_of_a_router() {
+        let waits = [1, 60, 180].map(|it| fit_to(Duration::from_secs(it), CONNECT_WAIT).as_secs());
+        assert_eq!(waits, [1, 3, 123]);
+    }
 }
