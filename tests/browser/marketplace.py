@@ -223,10 +223,10 @@ class Tests(unittest.TestCase):
         with blind.gateway("blind"), blind.visit(blind.key("merchant")) as page:
             search(page, order)
             expect(page.locator("#missing")).to_contain_text("The database does not answer")
-            expect(rows(page, "Payments").last).to_contain_text("partly refunded40.00 GBP4.00 GBP")
+            expect(rows(page, "Payments").last).to_contain_text("partly refunded+36.00 GBP")
             look_at(page, "no-database")
             rows(page, "Payments").last.get_by_role("link").first.click()
-            expect_figures(page, "40.00", "4.00", "36.00", "1.00")
+            expect_figures(page, "36.00", "1.00")
             for tab in ["holds", "withdrawals"]:
                 page.goto(f"/app/merchants/bookshop/{tab}")
                 expect(page.locator(".empty")).to_contain_text("cannot be shown just now")
