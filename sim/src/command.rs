@@ -2,7 +2,8 @@
 
 use std::num::NonZero;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use clap::Parser;
 use tributary_ledger::rules_version::RULES_MAX;
@@ -10,17 +11,50 @@ use tributary_ledger::rules_version::RULES_MAX;
 use crate::profile::{PROFILES, Profile};
 use crate::run::{Report, run};
 use crate::scenario::{Attack, Engine, Overrides, Scenario};
-use crate::swarm::{Bounds, Outcome, swarm};
+use crate::swarm::{Bounds, Outcome, search, swarm};
 
 const MS_PER_HOUR: u64 = 3_600_000;
+const DEFAULT_SEED: u64 = 1;
+/// Fresh seeds follow from the clock. Searches begun in different seconds lie this far apart.
+const SEEDS_PER_SECOND: u64 = 1_000_000;
 
 /// Simulates a whole cluster in virtual time from one seed.
 #[derive(Debug, Parser)]
 #[command(version, about)]
 struct Args {
-    /// The seed of all random choices; the first seed of a swarm.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
+    /// The seed of all random choices; the first seed of a swarm or search. It is 1 unless given, and fresh for a search.
+    #[arg(long)]
+    seed: Option<u64>,
+    #[command(flatten)]
+    flags: Flags,
+    /// Print everything that happens.
+    #[arg(long)]
+    trace: bool,
+    /// Print how often each thing happened.
+    #[arg(long)]
+    tally: bool,
+    /// Run seed after seed until the time is up or a run fails.
+    #[arg(long)]
+    swarm: bool,
+    /// Run a swarm of fresh seeds, each with its own mix of flags, and list all failures by kind.
+    #[arg(long, conflicts_with_all = ["Flags", "swarm", "trace"])]
+    search: bool,
+    /// Wall-clock minutes of a swarm; 10 unless this or `--hours` is given.
+    #[arg(long)]
+    minutes: Option<u64>,
+    /// Virtual hours after which a swarm ends.
+    #[arg(long)]
+    hours: Option<u64>,
+    /// Largest number of seeds in a swarm.
+    #[arg(long, default_value_t = u64::MAX)]
+    seeds: u64,
+    /// Threads of a swarm; one for each core unless given.
+    #[arg(long)]
+    threads: Option<NonZero<usize>>,
+}
+
+#[derive(Debug, clap::Args)]
+struct Flags {
     /// Chains, the HF chain included; drawn from the seed unless given.
     #[arg(long)]
     chains: Option<u16>,
@@ -86,27 +120,34 @@ struct Args {
     /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
     #[arg(long, conflicts_with_all = ["growth", "sealing", "charter"])]
     restores: bool,
-    /// Print everything that happens.
-    #[arg(long)]
-    trace: bool,
-    /// Print how often each thing happened.
-    #[arg(long)]
-    tally: bool,
-    /// Run seed after seed until the time is up or a run fails.
-    #[arg(long)]
-    swarm: bool,
-    /// Wall-clock minutes of a swarm; 10 unless this or `--hours` is given.
-    #[arg(long)]
-    minutes: Option<u64>,
-    /// Virtual hours after which a swarm ends.
-    #[arg(long)]
-    hours: Option<u64>,
-    /// Largest number of seeds in a swarm.
-    #[arg(long, default_value_t = u64::MAX)]
-    seeds: u64,
-    /// Threads of a swarm; one for each core unless given.
-    #[arg(long)]
-    threads: Option<NonZero<usize>>,
+}
+
+impl Flags {
+    fn overrides(&self) -> Overrides {
+        Overrides {
+            chains: self.chains,
+            replicas: self.replicas,
+            engine: self.engine,
+            byzantine: self.byzantine,
+            attacks: self.attacks.clone(),
+            relays: self.relays,
+            profile: self.faults.as_deref().and_then(Profile::named),
+            faulty_ms: self.virtual_time.map(|seconds| seconds * 1_000),
+            upgrades: self.upgrades,
+            first_rules: self.first_rules,
+            growth: self.growth,
+            sealing: self.sealing,
+            charter: self.charter,
+            clearing: self.clearing,
+            policies: self.policies,
+            exchanges: self.exchanges,
+            restores: self.restores,
+            wide: self.wide,
+            long: self.long,
+            calm: self.calm,
+            lean: self.lean,
+        }
+    }
 }
 
 fn seconds(text: &str) -> Result<u64, String> {
@@ -118,32 +159,16 @@ fn seconds(text: &str) -> Result<u64, String> {
 #[must_use]
 pub fn main() -> ExitCode {
     let args = Args::parse();
-    let given = Overrides {
-        chains: args.chains,
-        replicas: args.replicas,
-        engine: args.engine,
-        byzantine: args.byzantine,
-        attacks: args.attacks.clone(),
-        relays: args.relays,
-        profile: args.faults.as_deref().and_then(Profile::named),
-        faulty_ms: args.virtual_time.map(|seconds| seconds * 1_000),
-        upgrades: args.upgrades,
-        first_rules: args.first_rules,
-        growth: args.growth,
-        sealing: args.sealing,
-        charter: args.charter,
-        clearing: args.clearing,
-        policies: args.policies,
-        exchanges: args.exchanges,
-        restores: args.restores,
-        wide: args.wide,
-        long: args.long,
-        calm: args.calm,
-        lean: args.lean,
-    };
+    let given = args.flags.overrides();
     // The report of the violation says more than the panic message would.
     std::panic::set_hook(Box::new(|_| {}));
-    let done = if args.swarm { run_swarm(&args, &given) } else { run_one(&args, &given) };
+    let done = if args.search {
+        run_search(&args)
+    } else if args.swarm {
+        run_swarm(&args, &given)
+    } else {
+        run_one(&args, &given)
+    };
     done.unwrap_or_else(|error| {
         eprintln!("{error}");
         ExitCode::FAILURE
@@ -151,7 +176,7 @@ pub fn main() -> ExitCode {
 }
 
 fn run_one(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
-    let scenario = Scenario::draw(args.seed, given);
+    let scenario = Scenario::draw(args.seed.unwrap_or(DEFAULT_SEED), given);
     let report = run(&scenario, args.trace)?;
     let Report { digest, blocks, orders, virtual_ms, events, .. } = &report;
     println!("{}", scenario.command(given));
@@ -166,17 +191,39 @@ fn run_one(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
     Ok(print_failure(&scenario, given, &report))
 }
 
-fn run_swarm(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
-    let begin = Instant::now();
+fn bounds(args: &Args, default_seed: u64) -> Bounds {
     let minutes = args.minutes.unwrap_or(if args.hours.is_some() { u64::MAX } else { 10 });
-    let bounds = Bounds {
-        first_seed: args.seed,
+    Bounds {
+        first_seed: args.seed.unwrap_or(default_seed),
         seeds_max: args.seeds,
         virtual_ms_max: args.hours.unwrap_or(u64::MAX).saturating_mul(MS_PER_HOUR),
         duration: Duration::from_secs(minutes.saturating_mul(60)),
         threads: args.threads,
-    };
-    let print = |outcome: &Outcome| print_outcome(outcome, args, begin.elapsed());
+    }
+}
+
+fn run_search(args: &Args) -> Result<ExitCode, String> {
+    let now = UNIX_EPOCH.elapsed().map_err(|_| "the clock is before 1970")?;
+    let (begin, bounds) = (Instant::now(), bounds(args, now.as_secs() * SEEDS_PER_SECOND));
+    let print = |outcome: &Outcome| print_outcome(outcome, args, bounds, begin.elapsed());
+    let printed = AtomicUsize::new(0);
+    let outcome = search(bounds, Overrides::mixed, |outcome| {
+        print(outcome);
+        // An interrupted search must not lose what it has found.
+        let count = outcome.failures.count();
+        if printed.swap(count, Ordering::Relaxed) < count {
+            println!("failed: {}", outcome.failures.last_command());
+        }
+    })?;
+    print(&outcome);
+    let count = outcome.failures.count();
+    println!("{}{count} of {} seeds failed", outcome.failures, outcome.seeds);
+    Ok(if count == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn run_swarm(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
+    let (begin, bounds) = (Instant::now(), bounds(args, DEFAULT_SEED));
+    let print = |outcome: &Outcome| print_outcome(outcome, args, bounds, begin.elapsed());
     // An operator may interrupt a swarm at any time, so progress is printed as it goes.
     let outcome = swarm(bounds, given, print)?;
     print(&outcome);
@@ -187,7 +234,7 @@ fn run_swarm(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
     }
 }
 
-fn print_outcome(outcome: &Outcome, args: &Args, elapsed: Duration) {
+fn print_outcome(outcome: &Outcome, args: &Args, bounds: Bounds, elapsed: Duration) {
     if args.tally {
         print!("{}", outcome.tally);
     }
@@ -199,7 +246,7 @@ fn print_outcome(outcome: &Outcome, args: &Args, elapsed: Duration) {
         "{seeds} seeds from {} in {minutes:.1} minutes, {:.0} a minute, {blocks} blocks, {orders} orders; \
          {hours:.2} virtual hours, {faulty_hours:.2} with faults, \
          {upgraded_hours:.2} with upgraded rules on all chains, {:.2} a minute",
-        args.seed,
+        bounds.first_seed,
         count(*seeds) / minutes,
         hours / minutes,
     );
@@ -222,4 +269,32 @@ fn hours(ms: u64) -> f64 {
 #[expect(clippy::cast_precision_loss, reason = "for people")]
 const fn count(number: u64) -> f64 {
     number as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_mix_is_valid_and_its_command_replays_it() {
+        let mut all = String::new();
+        for seed in 0..1_000 {
+            let given = Overrides::mixed(seed);
+            let scenario = Scenario::draw(seed, &given);
+            scenario.check_engine().unwrap();
+            let command = scenario.command(&given);
+            let args = Args::try_parse_from(command.split(' ')).unwrap();
+            assert_eq!(Scenario::draw(args.seed.unwrap(), &args.flags.overrides()), scenario);
+            all += &command;
+        }
+        let flags = "bft switch lean restores long drains links first-rules growth sealing charter \
+                     clearing policies exchanges wide calm";
+        assert_eq!(flags.split(' ').find(|flag| !all.contains(flag)), None);
+    }
+
+    #[test]
+    fn a_search_refuses_flags_that_it_would_ignore() {
+        Args::try_parse_from(["sim", "--search", "--minutes", "1"]).unwrap();
+        Args::try_parse_from(["sim", "--search", "--charter"]).unwrap_err();
+    }
 }

@@ -16,6 +16,7 @@
 //! `Result<_, String>` give the reason in plain words.
 
 pub mod command;
+pub mod failures;
 pub mod run;
 pub mod scenario;
 pub mod swarm;

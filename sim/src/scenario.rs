@@ -3,6 +3,7 @@
 
 mod engines;
 mod lean;
+mod mix;
 
 use std::num::NonZero;
 

@@ -1,4 +1,4 @@
-//! Runs seed after seed on all cores, until the time is up or a run fails.
+//! Runs seed after seed on all cores. A swarm ends at its first failure, and a search goes on.
 
 use std::num::NonZero;
 use std::sync::Mutex;
@@ -6,9 +6,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::failures::Failures;
 use crate::run::{Report, run};
 use crate::scenario::{Overrides, Scenario};
 use crate::tally::Tally;
+
+/// A search ends early after this many failures.
+const SEARCH_FAILURES_MAX: usize = 1_000;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
@@ -37,13 +41,32 @@ pub struct Outcome {
     pub tally: Tally,
     /// The lowest seed that failed.
     pub failed: Option<(Scenario, Report)>,
+    pub failures: Failures,
 }
 
-/// Runs seeds and reports the progress about once a minute.
+/// Runs seeds with the same flags until one fails, and reports the progress about once a minute.
 pub fn swarm(
     bounds: Bounds,
     given: &Overrides,
     progress: impl Fn(&Outcome) + Sync,
+) -> Result<Outcome, String> {
+    run_seeds(bounds, &|_| given.clone(), 1, &progress)
+}
+
+/// Runs each seed with its own flags. It reports the progress about once a minute, and after a failure.
+pub fn search(
+    bounds: Bounds,
+    flags: impl Fn(u64) -> Overrides + Sync,
+    progress: impl Fn(&Outcome) + Sync,
+) -> Result<Outcome, String> {
+    run_seeds(bounds, &flags, SEARCH_FAILURES_MAX, &progress)
+}
+
+fn run_seeds(
+    bounds: Bounds,
+    flags: &(dyn Fn(u64) -> Overrides + Sync),
+    failures_max: usize,
+    progress: &(dyn Fn(&Outcome) + Sync),
 ) -> Result<Outcome, String> {
     let begin = Instant::now();
     let told_minutes = AtomicU64::new(0);
@@ -60,17 +83,21 @@ pub fn swarm(
                     if seed >= end {
                         return;
                     }
-                    let scenario = Scenario::draw(seed, given);
+                    let given = flags(seed);
+                    let scenario = Scenario::draw(seed, &given);
                     let report = run(&scenario, false);
                     let mut outcome = outcome.lock().unwrap_or_else(|poison| poison.into_inner());
-                    let ends = add(&mut outcome, scenario, report)
-                        || outcome
-                            .as_ref()
-                            .is_ok_and(|sum| sum.virtual_ms >= bounds.virtual_ms_max);
-                    is_over.fetch_or(ends, Ordering::Relaxed);
+                    let has_failed = add(&mut outcome, scenario, &given, report);
+                    let goes_on = outcome.as_ref().is_ok_and(|sum| {
+                        sum.virtual_ms < bounds.virtual_ms_max
+                            && sum.failures.count() < failures_max
+                    });
+                    is_over.fetch_or(!goes_on, Ordering::Relaxed);
                     let minutes = begin.elapsed().as_secs() / 60;
-                    if told_minutes.fetch_max(minutes, Ordering::Relaxed) < minutes {
-                        outcome.as_ref().into_iter().for_each(&progress);
+                    if told_minutes.fetch_max(minutes, Ordering::Relaxed) < minutes
+                        || has_failed && goes_on
+                    {
+                        outcome.as_ref().into_iter().for_each(progress);
                     }
                 }
             });
@@ -79,10 +106,11 @@ pub fn swarm(
     outcome.into_inner().unwrap_or_else(|poison| poison.into_inner())
 }
 
-/// Adds a report. Returns whether to stop.
+/// Adds a report. Returns whether something has failed.
 fn add(
     outcome: &mut Result<Outcome, String>,
     scenario: Scenario,
+    given: &Overrides,
     report: Result<Report, String>,
 ) -> bool {
     let Ok(sum) = outcome else { return true };
@@ -102,9 +130,42 @@ fn add(
     sum.healing_ms_max = sum.healing_ms_max.max(report.healing_ms.unwrap_or(0));
     sum.tally.add(&report.tally);
     let is_lowest = sum.failed.as_ref().is_none_or(|(other, _)| other.seed > scenario.seed);
+    if let Some(failure) = &report.failure {
+        sum.failures.add(&failure.violation, scenario.command(given));
+    }
     let fails = report.failure.is_some();
     if fails && is_lowest {
         sum.failed = Some((scenario, report));
     }
     fails
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{Attack, Engine};
+
+    #[test]
+    fn a_search_goes_on_where_a_swarm_ends() {
+        // No chain works with so many liars.
+        let given = Overrides {
+            engine: Engine::Bft,
+            chains: Some(2),
+            replicas: Some(4),
+            byzantine: Some(3),
+            attacks: vec![Attack::Receipts, Attack::Deny, Attack::Twins],
+            faulty_ms: Some(8_000),
+            ..Overrides::default()
+        };
+        let bounds = Bounds {
+            first_seed: 1,
+            seeds_max: 3,
+            virtual_ms_max: u64::MAX,
+            duration: Duration::MAX,
+            threads: NonZero::new(1),
+        };
+        let counts = |outcome: Outcome| (outcome.seeds, outcome.failures.count());
+        assert_eq!(swarm(bounds, &given, |_| {}).map(counts), Ok((1, 1)));
+        assert_eq!(search(bounds, |_| given.clone(), |_| {}).map(counts), Ok((3, 3)));
+    }
 }
