@@ -44,7 +44,8 @@ pub(super) fn is_delayed_by(action: &AdminAction, context: &Context) -> bool {
         }
         _ => false,
     };
-    hinders && is_due(context)
+    // After the faults no one proposes the charter, so the order would wait for ever.
+    hinders && !context.healing && is_due(context)
 }
 
 /// The operator registers this key in the name of another institution.
@@ -104,4 +105,25 @@ pub fn preparations(hf: &Ledger, context: &Context) -> Option<Vec<Action>> {
         orders.push(Action::Register(RegistryChange::Institution(entry)));
     }
     Some(orders)
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_chain::succession::{ChangeValidators, ValidatorChange};
+
+    use super::*;
+    use crate::scenario::{Overrides, Scenario};
+
+    #[test]
+    fn no_order_waits_for_a_charter_that_was_not_adopted_during_the_faults() {
+        let given = Overrides { charter: true, ..Overrides::default() };
+        let mut context = Context::new(Scenario::draw(1, &given), false).unwrap();
+        context.now_us = context.scenario.faulty_ms * 1_000;
+        let order = ValidatorOrder::Change(ValidatorChange { add: None, remove: Some(0) });
+        let action =
+            AdminAction::ChangeValidators(ChangeValidators { chain: context.cluster.hf, order });
+        assert!(is_delayed_by(&action, &context));
+        context.healing = true;
+        assert!(!is_delayed_by(&action, &context));
+    }
 }
