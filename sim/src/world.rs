@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tributary_replica::CertifiedHeader;
 
-use crate::check::{ClusterView, Violation, under_way, unfinished};
+use crate::check::{ClusterView, Violation, unanswered, under_way, unfinished};
 use crate::client::Client;
 use crate::confirmed_reads::{ConfirmedReader, READER};
 use crate::context::Context;
@@ -364,7 +364,9 @@ impl World {
         if self.context.now_us > self.context.scenario.faulty_ms * 1_000 + OPERATOR_WAITS_US {
             self.allow_unproved_snapshots();
         }
-        if reads && (!self.context.healing || under_way(&self.cluster_view()).is_none()) {
+        // Empty blocks are a second apart, so overlapping rounds of reads might never all be answered at once.
+        let is_idle = |view| under_way(&view).or_else(|| unanswered(&view)).is_none();
+        if reads && (!self.context.healing || is_idle(self.cluster_view())) {
             for node in &mut self.nodes {
                 node.read_idle_chains(&mut self.context);
             }
@@ -381,5 +383,39 @@ impl World {
     fn cluster_view(&self) -> ClusterView<'_> {
         let Self { nodes, clients, context, .. } = self;
         ClusterView { nodes, clients, context }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hosted::{Caller, Purpose};
+    use crate::profile::Profile;
+    use crate::scenario::{Engine, Overrides};
+
+    #[test]
+    fn after_the_faults_an_open_read_prevents_both_recovery_and_further_reads() {
+        let given = Overrides {
+            engine: Engine::Bft,
+            chains: Some(2),
+            replicas: Some(4),
+            growth: Some(false),
+            profile: Some(Profile::none()),
+            faulty_ms: Some(4_000),
+            ..Overrides::default()
+        };
+        let mut world = World::new(Scenario::draw(1, &given), false).unwrap();
+        world.run().unwrap();
+        let open = |world: &World| -> usize {
+            world.nodes.iter().flat_map(|it| it.hosted.values()).map(|it| it.waiting.len()).sum()
+        };
+        let (place, call) = (world.nodes[0].place(), world.context.next_call());
+        let hosted = world.nodes[0].hosted.values_mut().next().unwrap();
+        hosted.open(Caller { place, call, purpose: Purpose::Proof });
+        let before = open(&world);
+        world.healed_at_us = None;
+        world.inspect();
+        assert_eq!((open(&world), world.healed_at_us), (before, None));
+        assert!(world.unfinished().unwrap().contains("has not answered"));
     }
 }

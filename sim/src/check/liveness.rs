@@ -31,7 +31,7 @@ impl ClusterView<'_> {
 /// What is still missing; `None` if the cluster has recovered.
 #[must_use]
 pub fn unfinished(cluster: &ClusterView<'_>) -> Option<String> {
-    under_way(cluster).or_else(|| standing_still(cluster)).or_else(|| unanswered(cluster))
+    under_way(cluster).or_else(|| unanswered(cluster)).or_else(|| standing_still(cluster))
 }
 
 /// What still keeps a chain busy; `None` if all chains are idle.
@@ -161,7 +161,8 @@ fn standing_still(cluster: &ClusterView<'_>) -> Option<String> {
 }
 
 /// Finds a request that a replica has not answered.
-fn unanswered(cluster: &ClusterView<'_>) -> Option<String> {
+#[must_use]
+pub fn unanswered(cluster: &ClusterView<'_>) -> Option<String> {
     let hosted =
         cluster.honest_nodes().flat_map(|node| node.hosted.iter().map(move |it| (node, it)));
     hosted.into_iter().find_map(|(node, (chain, hosted))| {

@@ -103,7 +103,7 @@ use crate::scenario::Scenario;
 use crate::tally::Tally;
 
 pub use acknowledged::SentReceipts;
-pub use liveness::{ClusterView, under_way, unfinished};
+pub use liveness::{ClusterView, unanswered, under_way, unfinished};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
