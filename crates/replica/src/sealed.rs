@@ -282,7 +282,9 @@ impl Replica {
 
     /// Whether the log must not grow, because execution waits. The log is in memory too.
     pub(crate) fn refuses_entries(&self) -> bool {
-        (self.sealed.blocks_execution() || self.sealed.has_backlog)
+        // A backlog of uncommitted entries may need further entries to commit.
+        let is_shrinking = self.sealed.has_backlog && self.unfinished_work.executes();
+        (self.sealed.blocks_execution() || is_shrinking)
             && self.engine.unapplied_bytes() > self.config.limits.waiting_log_bytes_max
     }
 

@@ -5,7 +5,7 @@ use tributary_chain::operation::{Action, Operation};
 use tributary_chain::set_rules::{SetRules, TermLimits};
 use tributary_chain::terms::{CallerKey, PaymentTerms, Purpose, Terms};
 use tributary_ledger::sealed::LogId;
-use tributary_replica::{Limits, ReplicaConfig, Reply, RequestId, SealedJob};
+use tributary_replica::{Limits, PeerMessage, ReplicaConfig, Reply, RequestId, SealedJob};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, PaymentKind, Receipt, Reference};
 
@@ -254,6 +254,38 @@ fn a_follower_takes_inputs_while_it_executes_what_has_queued_up_during_a_load() 
     assert!(cluster.replica(waiting).is_about_to_execute());
     assert!(!cluster.replica(waiting).is_behind());
     cluster.disk(waiting).is_sealed_slow = false;
+    check_all_replay(&mut cluster);
+}
+
+#[test]
+fn a_follower_whose_backlog_is_uncommitted_takes_the_entries_that_commit_it() {
+    let limits = Limits { waiting_log_bytes_max: 2_000, unexecuted_bytes_max: 500, ..limits() };
+    let (mut cluster, leader) = with_keys_on_disk(limits, 9);
+    let follower = (leader + 1) % 3;
+    cluster.crash((leader + 2) % 3);
+    cluster.cut.insert((follower, leader));
+    repeat_all(&mut cluster, leader);
+    cluster.run(100);
+    cluster.crash(leader);
+    cluster.crash(follower);
+    cluster.heal();
+    // The empty first entry of the next term must not arrive alone: it would commit the backlog.
+    cluster.filter = Some(Box::new(|_, _, message| match &message {
+        PeerMessage::Raft(raft) if !raft.is_urgent() => None,
+        _ => Some(message),
+    }));
+    cluster.disk(follower).is_sealed_slow = true;
+    cluster.restart(leader);
+    cluster.restart(follower);
+    cluster.run_until("it leads again", |it| it.leader() == Some(leader));
+    let request = repeat_all(&mut cluster, leader);
+    cluster.run(100);
+    let status = cluster.replica(follower).status();
+    assert!(status.lacks_sealed_pages && status.log_last > status.commit, "{status:?}");
+    cluster.disk(follower).is_sealed_slow = false;
+    cluster.filter = None;
+    cluster.run_until("it commits", |it| it.replies.contains_key(&request));
+    assert!(matches!(cluster.replies[&request], Reply::Receipts { .. }));
     check_all_replay(&mut cluster);
 }
 
