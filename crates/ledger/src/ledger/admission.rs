@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX};
 use tributary_chain::body::{BODY_BYTES_MAX, BODY_PAYMENTS_MAX};
-use tributary_chain::terms::{self, QUOTES_MAX, SPLIT_LEGS_MAX};
+use tributary_chain::terms::{self, Purpose, QUOTES_MAX, SPLIT_LEGS_MAX};
 use tributary_chain::{Action, Batch, Body};
-use tributary_types::{ChainId, InstitutionId, OutcomeCode, PublicKey};
+use tributary_types::{ChainId, InstitutionId, OutcomeCode, PaymentKind, PublicKey};
 
 use super::Ledger;
 
@@ -65,6 +65,8 @@ pub enum AdmissionError {
     NoExchanges,
     #[error("the ledger keeps no topology until an operator runs `tributary rules upgrade`")]
     NoTopology,
+    #[error("the batch returns a transfer from an account of another chain. No money moved: retry")]
+    MisroutedReturn,
 }
 
 impl Ledger {
@@ -86,7 +88,25 @@ impl Ledger {
         if self.core.awaits_registry() {
             return Err(AdmissionError::NoRegistry);
         }
-        self.admit_new_forms(batch)
+        self.admit_new_forms(batch)?;
+        if self.has_misrouted_return(batch) {
+            return Err(AdmissionError::MisroutedReturn);
+        }
+        Ok(())
+    }
+
+    /// Rules without returns answer one with the final `kind_mismatch`, and check its slot first only
+    /// once slots have moved. The account's own chain may have newer rules, and pay a retry.
+    fn has_misrouted_return(&self, batch: &Batch) -> bool {
+        let core = &self.core;
+        if core.rules.version.has_returns || core.shape.has_moves() {
+            return false;
+        }
+        let refunds =
+            batch.terms.iter().filter(|it| matches!(it.terms.purpose, Purpose::Refund(_)));
+        refunds
+            .filter_map(|it| batch.payments.get(it.payment as usize)?.parse().ok())
+            .any(|it| it.kind == PaymentKind::Transfer && core.check_slot(it.debit).is_err())
     }
 
     /// An older program stops at a block that it cannot decode. So until the rules are upgraded,

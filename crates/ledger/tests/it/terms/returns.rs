@@ -1,6 +1,6 @@
 //! Returns: Ann gives back transfers that she has received.
 
-use tributary_ledger::refund_account;
+use tributary_ledger::{AdmissionError, refund_account};
 
 use super::*;
 
@@ -43,6 +43,30 @@ fn returns_need_version_8_and_never_exceed_their_transfer() {
     );
     assert_eq!(scene.give_back_to(bob, 400, &paid).code, Committed);
     assert_eq!(scene.balance(), "1000");
+}
+
+#[test]
+fn a_chain_without_returns_gives_no_final_answer_to_the_return_of_another_chain() {
+    let mut scene = Scene::new();
+    let (ann, bob) = (scene.ann, scene.world.open("bob", TWO, 600));
+    let terms = terms(refund_of(&scene.paid(100), None));
+    let [own, misrouted] = [(ann, bob), (bob, ann)].map(|(from, to)| {
+        let back = scene.world.payment(PaymentKind::Transfer, from, to, 1);
+        scene.batch(BANK, &[(back, terms.clone())])
+    });
+    let ledger = scene.world.ledger(ONE);
+    assert_eq!(ledger.admit_batch(&own), Ok(()));
+    assert_eq!(ledger.admit_batch(&misrouted), Err(AdmissionError::MisroutedReturn));
+    // A block of an earlier release can have one, so its result stays.
+    assert_eq!(
+        scene.submit(misrouted.payments[0].parse().unwrap(), terms.clone()).code,
+        KindMismatch
+    );
+
+    scene.upgrade_to(8);
+    assert_eq!(scene.world.ledger(ONE).admit_batch(&misrouted), Ok(()));
+    let back = scene.world.payment(PaymentKind::Transfer, bob, ann, 1);
+    assert_eq!(scene.submit(back, terms).code, Moved);
 }
 
 #[test]
