@@ -10,14 +10,15 @@ use tributary_decisions::detour::{Detour, Heard, TICK_MS};
 use crate::check::broken_link::Progress;
 use crate::context::Context;
 use crate::devices::has_devices;
+use crate::disk::Disk;
 use crate::event::Event;
 use crate::prng::Chance;
 use crate::scenario::{Engine, Scenario};
 use crate::trace::Place;
 use crate::world::World;
 
-/// By then every chain has a leader.
-const FIRST_CUT_US: u64 = 4_000_000;
+/// This long after the nodes have started, every chain has a leader.
+const STARTUP_US: u64 = 4_000_000;
 const LASTS_US_MAX: u64 = 10_000_000;
 /// How long work may wait after the cut, and detours may last after its end. A liar doubles the first.
 const PAUSE_US_MAX: u64 = 2_000_000;
@@ -98,7 +99,7 @@ impl World {
     /// One link is broken at a time.
     pub(crate) fn break_link(&mut self) {
         let (context, count) = (&self.context, self.context.cluster.replicas());
-        if count < 3 || context.now_us < FIRST_CUT_US || context.broken_link.is_some() {
+        if count < 3 || context.now_us < STARTUP_US || context.broken_link.is_some() {
             return;
         }
         let machine = |place| Some((place, machine_of(place, context)? % count));
@@ -124,7 +125,7 @@ impl World {
             machines,
             peers,
             waiting: Vec::new(),
-            progress: Progress::new(&self.nodes, PAUSE_US_MAX * (1 + u64::from(liar.is_some()))),
+            progress: Progress::new(&self.nodes, pause_us_max(liar)),
         });
         let what = if is_one_way { "link: cut one way" } else { "link: cut both ways" };
         self.context.note(Place::World, 0, what, [cut.0.into(), cut.1.into()]);
@@ -147,7 +148,12 @@ impl World {
                 context.send(from, to, event);
             }
         }
-        if has_no_other_waits(&context.scenario)
+        let is_starting =
+            |disk: &Disk| context.now_us < disk.installed_at_us.saturating_add(STARTUP_US);
+        // A restore stops all nodes, so waits and elections are not due to the cut until they are back.
+        if context.disks.iter().all(is_starting) {
+            broken.progress = Progress::new(&self.nodes, pause_us_max(broken.liar));
+        } else if has_no_other_waits(&context.scenario)
             && let Some(text) = broken.progress.violation(&self.nodes, context.now_us)
         {
             context.checks.violate("broken link", text);
@@ -159,6 +165,10 @@ impl World {
             context.checks.violate("broken link", format!("{from} keeps its detour to {to}"));
         }
     }
+}
+
+fn pause_us_max(liar: Option<Place>) -> u64 {
+    PAUSE_US_MAX * (1 + u64::from(liar.is_some()))
 }
 
 /// With growth validators change, and with sealing pages go missing. Under BFT a device that hangs

@@ -76,8 +76,12 @@ impl World {
         let mut lost = Lost::default();
         for is_restored in [false, true] {
             let branch = Self::new(self.context.scenario.clone(), false);
-            let branch = branch.map_err(|text| Violation { checker: "epochs", text })?;
-            branch.run_as_branch(at_us, is_restored, &mut lost)?;
+            let mut branch = branch.map_err(|text| Violation { checker: "epochs", text })?;
+            if let Err(violation) = branch.run_as_branch(at_us, is_restored, &mut lost) {
+                // The report must show the time, events and replicas of the branch that failed.
+                *self = branch;
+                return Err(violation);
+            }
         }
         self.restore(backup, 1)?;
         self.context.archive.lost = lost.payments;
@@ -89,7 +93,7 @@ impl World {
     }
 
     fn run_as_branch(
-        mut self,
+        &mut self,
         at_us: u64,
         is_restored: bool,
         lost: &mut Lost,
@@ -105,8 +109,8 @@ impl World {
             let carried = branch.context.lies.take_deliveries().into_iter();
             lost.deliveries.extend(carried.filter(|it| is_lost(&it.header)));
         })?;
-        lost.votes.push(self.context.lies.votes);
-        let paid = self.context.archive.paid.into_iter();
+        lost.votes.push(std::mem::take(&mut self.context.lies.votes));
+        let paid = self.context.archive.paid.drain(..);
         lost.payments.extend(paid.filter(|it| it.proof().is_some_and(|it| is_lost(&it.header))));
         Ok(())
     }
