@@ -10,7 +10,7 @@ use tributary_ledger::rules_version::RULES_MAX;
 
 use crate::profile::{PROFILES, Profile};
 use crate::run::{Report, run};
-use crate::scenario::{Attack, Engine, Overrides, Scenario};
+use crate::scenario::{Attack, Engine, Overrides, PROGRAM, Scenario};
 use crate::swarm::{Bounds, Outcome, search, swarm};
 
 const MS_PER_HOUR: u64 = 3_600_000;
@@ -159,6 +159,7 @@ fn seconds(text: &str) -> Result<u64, String> {
 #[must_use]
 pub fn main() -> ExitCode {
     let args = Args::parse();
+    PROGRAM.get_or_init(|| std::env::args_os().next().unwrap_or_default().display().to_string());
     let given = args.flags.overrides();
     // The report of the violation says more than the panic message would.
     std::panic::set_hook(Box::new(|_| {}));

@@ -6,6 +6,7 @@ mod lean;
 mod mix;
 
 use std::num::NonZero;
+use std::sync::OnceLock;
 
 use tributary_ledger::Parameters;
 use tributary_ledger::rules_version::RULES_MAX;
@@ -47,6 +48,9 @@ const CALM_TICK_MS: u64 = 50;
 const MIDNIGHTS: [TimeMs; 2] = [TimeMs::new(1_800_057_600_000), TimeMs::new(1_801_440_000_000)];
 /// The last version of the rules without terms.
 const OLD_RULES_MAX: u64 = 5;
+
+/// The program that replay commands name. A seed gives different runs in `sim` and `sim-fast`.
+pub(crate) static PROGRAM: OnceLock<String> = OnceLock::new();
 
 /// Together with the commit, fixes every event of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -290,7 +294,8 @@ impl Scenario {
     /// The command that repeats this run.
     #[must_use]
     pub fn command(&self, given: &Overrides) -> String {
-        let mut command = format!("sim --seed {}{}", self.seed, given.engine_options());
+        let program = PROGRAM.get().map_or("sim", String::as_str);
+        let mut command = format!("{program} --seed {}{}", self.seed, given.engine_options());
         let numbers =
             [("chains", given.chains), ("replicas", given.replicas), ("relays", given.relays)];
         for (name, number) in numbers {
