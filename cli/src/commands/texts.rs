@@ -43,7 +43,7 @@ pub struct EraseArguments {
     /// Erase the texts of all payments from and to this customer.
     #[arg(long)]
     customer: Option<Name>,
-    /// Erase the texts of this merchant's withdrawals, and of all payments in its history.
+    /// Erase the texts of all requests from and to this merchant, executed or not.
     #[arg(long)]
     merchant: Option<Name>,
 }

@@ -23,3 +23,7 @@ CREATE TABLE withdrawal_events (
     PRIMARY KEY (withdrawal, step)
 );
 CREATE INDEX withdrawal_events_by_place ON withdrawal_events (place);
+
+-- The merchant that `account` pays or is paid by, and otherwise `account`. Release 0.3 leaves it NULL.
+-- It has no index, because only an erasure reads it.
+ALTER TABLE payment_texts ADD COLUMN merchant BYTEA;

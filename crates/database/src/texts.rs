@@ -5,6 +5,7 @@
 
 mod attached;
 mod erase;
+mod merchants;
 mod references;
 mod retention;
 mod spool;
@@ -14,6 +15,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, PaymentId, Reference};
 
 pub use self::attached::{Attachment, Execution, OpenSubmission, TextChanges, pair_hash};
+pub use self::merchants::MerchantSubmission;
 pub use self::references::{ReferenceKey, ReferenceText, inline_text};
 pub use self::spool::{SPOOL_BYTES_MAX, Spool};
 pub use self::values::{Description, Metadata, parse_pair};
@@ -64,6 +66,11 @@ impl Subject {
 
     pub fn reference_key(&self) -> ReferenceKey {
         ReferenceKey::new((self.payer, self.payee), self.reference)
+    }
+
+    /// The column `merchant` of `payment_texts`.
+    fn merchant(&self) -> AccountId {
+        [self.payee, self.payer].into_iter().find(|it| it.is_merchant()).unwrap_or(self.account())
     }
 
     fn content(&self) -> Vec<u8> {

@@ -64,8 +64,8 @@ async fn erase_customer_payment_texts(
 
 /// Erase the texts of all payments of a merchant
 ///
-/// It covers its withdrawals, also refused ones, and all payments in its history. The time grows with
-/// that history. Scope `admin`.
+/// It covers its payments, holds and withdrawals, also refused ones. The time grows with its history, and
+/// with the number of texts in the database. Scope `admin`.
 #[utoipa::path(delete, path = "/v1/merchants/{merchant}/payment-texts", tag = "accounts", params(
     ("merchant" = String, Path, description = "A name or an id.", example = "m1"),
 ), responses(

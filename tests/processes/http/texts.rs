@@ -4,11 +4,14 @@ mod books;
 mod outages;
 mod retention;
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use tributary_client::new_payment_id;
+use tributary_testing::needs;
 
 use super::{Api, Reply, market, new_key, payment, with};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, wait_until};
 
 fn reference(word: &str) -> String {
     format!("order-2026-12-100000-{word}")
@@ -56,6 +59,7 @@ fn a_payment_keeps_its_own_words_until_they_are_erased() {
     books::a_stripe_import_matches_its_statement(&api, &cluster);
     books::a_customer_has_a_statement(&api, &cluster);
     erased_texts_stay_erased(&api, &cluster);
+    a_merchants_erasure_finds_references_in_the_index(&api, &cluster);
 
     let id = api.pay("last", &order("last")).field("id");
     read(&api, &id).is(200, &shown("last"));
@@ -216,4 +220,50 @@ fn erased_texts_stay_erased(api: &Api, cluster: &Cluster) {
     read(api, &other).is(200, &shown("Globe"));
     cluster.says("payments erase --merchant platform", 0, &["erased"]);
     read(api, &other).is(200, &erased());
+}
+
+fn a_merchants_erasure_finds_references_in_the_index(api: &Api, cluster: &Cluster) {
+    let refused = with(payment(999_999_999), &json!({"reference": reference("Xanadu")}));
+    api.pay("bare", &refused).has_problem(402, "insufficient_funds");
+    wait_until("the index has it, and it is erased", Duration::from_secs(60), || {
+        api.send("DELETE", "/v1/merchants/shop/payment-texts", &[], "").is(204, &json!({}));
+        !is_on_disk(cluster, "Xanadu")
+    });
+}
+
+#[test]
+fn a_merchants_erasure_covers_requests_that_moved_no_money() {
+    if !needs::has_program("python3") {
+        return;
+    }
+    let (api, cluster) = market();
+    for (word, merchant) in [("Current", "merchant"), ("Released", "NULL")] {
+        let hold = with(order(word), &json!({"seconds": 600}));
+        let hold = api.post("/v1/holds", word, &hold).is(201, &shown(word)).field("id");
+        let refused = with(order(&format!("{word}2")), &json!({"amount": "999999999"}));
+        api.pay(&format!("{word}2"), &refused).has_problem(402, "insufficient_funds");
+        let other = with(order("Globe"), &json!({"payee": "platform"}));
+        let other = api.pay(&format!("{word}3"), &other).field("id");
+        // Release 0.3 stores no merchant. The index must not help.
+        let script = format!(
+            "UPDATE payment_texts SET merchant = {merchant}; DELETE FROM index_terms; \
+             CREATE TRIGGER IF NOT EXISTS no_terms BEFORE INSERT ON index_terms \
+             BEGIN SELECT RAISE(IGNORE); END"
+        );
+        let run = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])";
+        let file = format!("{}/database/tributary.sqlite", cluster.dir());
+        let mut python = std::process::Command::new("python3");
+        assert!(
+            python
+                .args(["-c", run, &file, &format!("BEGIN IMMEDIATE; {script}; COMMIT")])
+                .status()
+                .unwrap()
+                .success()
+        );
+
+        cluster.says("payments erase --merchant shop", 0, &["erased"]);
+        api.get(&format!("/v1/holds/{hold}")).is(200, &erased());
+        assert!(!is_on_disk(&cluster, &format!("<{word}")));
+        read(&api, &other).is(200, &shown("Globe"));
+    }
 }

@@ -208,7 +208,7 @@ impl Attachment {
     fn values(&self, Stored { turn, is_erased, .. }: Stored) -> Sql {
         let key = self.subject.reference_key();
         sql!(
-            "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             self.submission,
             self.subject.id,
             self.first_leg,
@@ -218,6 +218,7 @@ impl Attachment {
             key.account,
             self.subject.reference,
             key.other,
+            self.subject.merchant(),
             !is_erased,
             is_erased,
             self.description.as_ref().filter(|_| !is_erased).map(Description::as_str),
@@ -268,7 +269,7 @@ async fn attach(transaction: &mut Transaction, all: &[Attachment]) -> Result<()>
     }
     let insert = sql!(
         "INSERT INTO payment_texts (submission, id, first_leg, content, request, turn, account, \
-         reference, other, is_open, is_erased, description, metadata) VALUES"
+         reference, other, merchant, is_open, is_erased, description, metadata) VALUES"
     );
     transaction.execute(insert.and_list(rows)).await?;
     while !pairs.is_empty() {

@@ -83,6 +83,21 @@ fn the_right_texts_count_and_erased_ones_stay_erased() {
     });
 }
 
+#[test]
+fn a_merchants_submissions_are_found_in_both_directions() {
+    crate::on_both(async |db: Database| {
+        let all = [subject("ann", "shop"), subject("shop", "ann"), subject("ann", "bob")];
+        for it in all {
+            attach(&db, it, "text").await;
+        }
+        db.backfill_merchants(&all[1..]).await.unwrap();
+        let start = PaymentId::of_bits(TimeMs::default(), 0);
+        let (found, _) = db.merchant_submissions(account("shop"), start).await.unwrap();
+        let is_found = |it: Subject| found.iter().any(|row| row.id == it.id && row.is_certain);
+        assert_eq!(all.map(is_found), [true, true, false]);
+    });
+}
+
 async fn rivals_under_one_id(db: &Database) {
     let cases = [
         ([None, None], "second"),

@@ -6,14 +6,15 @@ use tributary_client::{
     AccountId, AskError, Client, HistoryEntry, Link, PaymentId, TimeMs, Verdict, wall_clock,
 };
 use tributary_database::Database;
+use tributary_database::index::{Filter, Status};
 use tributary_database::texts::{
-    Execution, OpenSubmission, Spool, Subject, TextChanges, inline_text,
+    Execution, MerchantSubmission, OpenSubmission, Spool, Subject, TextChanges, inline_text,
 };
 
 use super::sent::recorded;
 
 const READS_MAX: usize = 32;
-const HISTORY_PAGE_ENTRIES: usize = 500;
+const PAGE_ENTRIES: usize = 500;
 /// How long after the end of an id's window the sweep first asks for it.
 const SWEEP_DELAY_MS: u64 = 60_000;
 
@@ -48,20 +49,30 @@ pub async fn erase_customer(
     clear_files(database).await
 }
 
-/// Of the merchant's own requests, such as withdrawals, and of all payments in its history with their holds.
-/// After an error, call it again.
+/// Of all requests from and to the merchant, executed or not. After an error, call it again.
 pub async fn erase_merchant(
     client: &Client,
     database: &Database,
     merchant: AccountId,
 ) -> Result<(), TextError> {
-    // Texts of requests without a customer are stored under the merchant. Only the ledger knows the others.
+    // Texts of requests without a customer are stored under the merchant.
     erase_customer(database, merchant).await?;
+    // A request whose only text is a long reference has no stored submission.
+    erase_history(client, database, merchant).await?;
+    erase_indexed(database, merchant).await?;
+    erase_submissions(client, database, merchant).await?;
+    Ok(clear_files(database).await?)
+}
+
+async fn erase_history(
+    client: &Client,
+    database: &Database,
+    merchant: AccountId,
+) -> Result<(), TextError> {
     let (always, mut cursor) = (TimeMs::new(0)..TimeMs::new(u64::MAX), None);
     loop {
         let all = |_: &HistoryEntry| true;
-        let page =
-            client.payment_page(merchant, cursor.as_ref(), &always, HISTORY_PAGE_ENTRIES, &all);
+        let page = client.payment_page(merchant, cursor.as_ref(), &always, PAGE_ENTRIES, &all);
         let (page, mut subjects) = (Box::pin(page).await?, Vec::new());
         for (_, HistoryEntry { payment, receipt, .. }) in &page.entries {
             subjects.push(Subject::from(payment));
@@ -70,17 +81,71 @@ pub async fn erase_merchant(
                 subjects.extend(hold.map(|(hold, _)| Subject::from(&hold)));
             }
         }
-        for (subject, texts) in subjects.iter().zip(database.texts(&subjects).await?) {
-            let is_long = texts.reference_text.as_deref() != inline_text(&subject.reference);
-            if is_long || texts.description.is_some() || texts.metadata.is_some() {
-                database.erase_payment_texts(subject.id, &[*subject]).await?;
-            }
-        }
+        erase_subjects(database, &subjects).await?;
         cursor = page.next;
         if cursor.is_none() {
-            return Ok(clear_files(database).await?);
+            return Ok(());
         }
     }
+}
+
+/// The merchant's history lacks refused payments, and holds without a capture.
+async fn erase_indexed(database: &Database, merchant: AccountId) -> Result<(), TextError> {
+    let progress = database.index_progress().await?;
+    for status in [Status::Refused, Status::Held, Status::Pending] {
+        let filter = Filter { merchant: Some(merchant), status: Some(status), ..Filter::default() };
+        let mut below = Some(i64::MAX);
+        while below.is_some() {
+            let page = database.list_index(&progress, &filter, below, PAGE_ENTRIES).await?;
+            let subjects = Vec::from_iter(page.entries.iter().map(|it| Subject::from(&it.payment)));
+            erase_subjects(database, &subjects).await?;
+            below = page.next;
+        }
+    }
+    Ok(())
+}
+
+async fn erase_submissions(
+    client: &Client,
+    database: &Database,
+    merchant: AccountId,
+) -> Result<(), TextError> {
+    let mut next = Some(PaymentId::of_bits(TimeMs::default(), 0));
+    while let Some(after) = next {
+        let (page, last) = database.merchant_submissions(merchant, after).await?;
+        let (certain, unknown): (Vec<_>, Vec<_>) = page.into_iter().partition(|it| it.is_certain);
+        for it in certain {
+            database.erase_payment_texts(it.id, &[]).await?;
+        }
+        for some in unknown.chunks(READS_MAX) {
+            let reads: Vec<_> = some.iter().map(|it| look_up(client, it)).collect();
+            let found = try_join_all(reads).await?.concat();
+            database.backfill_merchants(&found).await?;
+            for it in found {
+                if it.payer == merchant || it.payee == merchant {
+                    database.erase_payment_texts(it.id, &[it]).await?;
+                }
+            }
+        }
+        next = last;
+    }
+    Ok(())
+}
+
+/// Asks all chains only if those of its account do not have the id.
+async fn look_up(client: &Client, it: &MerchantSubmission) -> Result<Vec<Subject>, AskError> {
+    let found = recorded(client, it.id, Some(it.account)).await?;
+    if found.is_empty() { recorded(client, it.id, None).await } else { Ok(found) }
+}
+
+async fn erase_subjects(database: &Database, subjects: &[Subject]) -> Result<(), TextError> {
+    for (subject, texts) in subjects.iter().zip(database.texts(subjects).await?) {
+        let is_long = texts.reference_text.as_deref() != inline_text(&subject.reference);
+        if is_long || texts.description.is_some() || texts.metadata.is_some() {
+            database.erase_payment_texts(subject.id, &[*subject]).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn clear_files(database: &Database) -> tributary_database::Result<()> {
