@@ -4,13 +4,14 @@ mod reply;
 mod texts;
 
 use std::slice::from_ref;
+use std::sync::Arc;
 use std::sync::PoisonError;
 
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 use tributary_client::{
-    Amount, AssetCode, Client, DocumentFingerprint, Outcome, OutcomeCode, PaymentId, Purpose,
-    Request, ResultWithCause, Submittable, Terms,
+    AccountName, Amount, AssetCode, Client, DocumentFingerprint, Outcome, OutcomeCode, PaymentId,
+    Purpose, Request, ResultWithCause, Submittable, Terms,
 };
 use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
@@ -20,6 +21,7 @@ use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::Text;
 use crate::limits::{FLOAT_PAUSE, FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::names::Names;
 use crate::parties::Side;
 use crate::payment::Payment;
 use crate::problem::Problem;
@@ -37,8 +39,13 @@ pub struct Submission {
     identity: Identity,
     /// `None` if the block has all that the caller has sent.
     texts: Option<Box<SentTexts>>,
-    /// The side whose name was taken for a customer's, although a merchant has it too.
-    pub ambiguous_side: Option<Side>,
+    untyped: Option<Box<UntypedNames>>,
+}
+
+/// The names that were taken for customers', although merchants may have them too.
+struct UntypedNames {
+    sides: Vec<(Side, AccountName)>,
+    names: Arc<Names>,
 }
 
 impl Identity {
@@ -68,7 +75,7 @@ impl Submission {
         if let Some(key) = &identity.key {
             request = request.with_key(key.to_key());
         }
-        Self { request, currency, identity, texts: None, ambiguous_side: None }
+        Self { request, currency, identity, texts: None, untyped: None }
     }
 
     pub fn with_document(self, document: Option<DocumentFingerprint>) -> Self {
@@ -121,8 +128,18 @@ impl Submission {
         &self.request.terms().purpose
     }
 
+    /// Makes the reply warn if a merchant has one of these names.
+    pub fn check_names(&mut self, names: &Arc<Names>, sides: Vec<(Side, AccountName)>) {
+        if !sides.is_empty() {
+            names.merchants.request_read();
+            self.untyped = Some(Box::new(UntypedNames { sides, names: Arc::clone(names) }));
+        }
+    }
+
     pub fn warning(&self) -> Option<&'static str> {
-        self.ambiguous_side.map(Side::ambiguity_warning)
+        let UntypedNames { sides, names } = self.untyped.as_deref()?;
+        let (side, _) = sides.iter().find(|(_, name)| names.merchants.has(name))?;
+        Some(side.ambiguity_warning())
     }
 
     pub fn check_rights(&self, caller: &Caller) -> Result<(), Problem> {
@@ -228,7 +245,7 @@ impl Submission {
     fn simply_paid<'a>(&self, result: &'a ResultWithCause) -> Option<&'a Outcome> {
         let is_simple = matches!(self.purpose(), Purpose::Plain)
             && self.attachment().is_none()
-            && self.ambiguous_side.is_none();
+            && self.warning().is_none();
         paid_now(result).filter(|_| is_simple)
     }
 }

@@ -1,12 +1,14 @@
 //! The names of the institution's merchants, to warn of a customer's name that is also a merchant's.
 //!
 //! Asking for each name would cost every deposit a read of the HF chain. That chain's list of merchants only
-//! grows, so the gateway reads what is new, in the background. No request waits for it.
+//! grows, so the gateway reads what is new, in the background and only while names are used. No request waits
+//! for it, so a request starts a read at its beginning, and checks its names when it replies.
 
 use std::collections::HashSet;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tributary_client::{AccountName, AskError, Client};
 
@@ -18,6 +20,7 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(5);
 pub struct MerchantNames {
     /// The ledger limits the number of merchants.
     names: RwLock<HashSet<AccountName>>,
+    is_wanted: Notify,
 }
 
 impl MerchantNames {
@@ -25,19 +28,25 @@ impl MerchantNames {
         self.names.read().unwrap_or_else(PoisonError::into_inner).contains(name)
     }
 
-    /// Keeps the names up to date, and never returns.
+    pub fn request_read(&self) {
+        self.is_wanted.notify_one();
+    }
+
+    /// Reads the names at the start and on request, until a read succeeds. It never returns.
     pub async fn follow(&self, client: &Client) {
         // It counts the merchants of all institutions.
         let mut seen = 0;
         loop {
-            let pause = match timeout(READ_TIME_MAX, self.read_new(client, &mut seen)).await {
-                Ok(Ok(())) => READ_PAUSE,
+            match timeout(READ_TIME_MAX, self.read_new(client, &mut seen)).await {
+                Ok(Ok(())) => {
+                    sleep(READ_PAUSE).await;
+                    self.is_wanted.notified().await;
+                }
                 failure => {
                     tracing::debug!(?failure, "the names of new merchants were not read");
-                    PAUSE_AFTER_FAILURE
+                    sleep(PAUSE_AFTER_FAILURE).await;
                 }
-            };
-            sleep(pause).await;
+            }
         }
     }
 

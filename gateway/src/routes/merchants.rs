@@ -187,6 +187,7 @@ pub async fn create_merchant(
     // A repetition must not differ from a merchant whose float was set since.
     let float = client.settled_merchant(id).await?.map(|it| it.value.float).unwrap_or_default();
     client.admin().apply(client.admin().merchant_opening(&name, asset, float)).await?;
+    caller.api.names.merchants.request_read();
     let status = client.merchant_profile(id).await?.ok_or_else(no_such_account)?.status;
     opening.finish(&caller, id, currency, status).await
 }

@@ -189,9 +189,7 @@ impl NewPayment {
         });
         let mut submission = Submission::new(draft, self.currency, identity);
         if self.kind != Kind::Payment {
-            let shared =
-                self.untyped_names().find(|(_, name)| caller.api.names.merchants.has(name));
-            submission.ambiguous_side = shared.map(|(side, _)| side);
+            submission.check_names(&caller.api.names, self.untyped_names().collect());
         }
         if self.reference.is_some() || self.description.is_some() || self.metadata.is_some() {
             let (description, metadata) = (self.description.as_ref(), self.metadata.as_ref());
