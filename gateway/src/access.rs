@@ -92,10 +92,11 @@ async fn prune(api: &Api) {
             database.prune_sessions(now.minus_ms(SESSION_AGE_MAX.as_secs() * 1_000)).await?;
             // One wrong clock must not empty the log.
             let now = now.min(database.now().await?);
+            database.prune_withdrawal_events(now).await?;
             database.prune_acts(now.minus_ms(api.access.acts_kept_ms)).await
         };
         if let Err(error) = pruned.await {
-            tracing::warn!("old sessions and acts stay for now: {error}");
+            tracing::warn!("old sessions, acts and withdrawal events stay for now: {error}");
         }
         tokio::time::sleep(PRUNE_INTERVAL).await;
     }

@@ -12,6 +12,8 @@ const UNPUBLISHED: &str = ", published, COALESCE(postponed, requested) FROM with
     published < CASE WHEN first_payment IS NULL THEN 0 WHEN return_payment IS NOT NULL THEN 4 \
     WHEN refused IS NOT NULL THEN 3 WHEN sent IS NOT NULL THEN 2 ELSE 1 END";
 const PUBLISHED_ROWS_MAX: u32 = 200;
+const KEPT_MS: u64 = 400 * 24 * 3_600 * 1_000;
+const PRUNED_ROWS_MAX: u32 = 2_000;
 const PLACES_PER_MS: u64 = 1_000;
 
 /// A withdrawal can skip steps, but never goes back. The numbers are stored.
@@ -95,6 +97,15 @@ impl Database {
         }
         transaction.commit().await?;
         Ok(until.is_some())
+    }
+
+    /// Deletes the events beyond their retention. Their steps stay marked, so none is published again.
+    pub async fn prune_withdrawal_events(&self, now: TimeMs) -> Result<()> {
+        let before = EventPlace::before(now.minus_ms(KEPT_MS));
+        let delete = "DELETE FROM withdrawal_events WHERE place IN \
+                      (SELECT place FROM withdrawal_events WHERE place < ? ORDER BY place LIMIT ?)";
+        while self.execute(sql!(delete, before.0, PRUNED_ROWS_MAX)).await? > 0 {}
+        Ok(())
     }
 
     pub async fn withdrawal_events(

@@ -96,5 +96,9 @@ fn a_backlog_of_several_pages_is_published_in_the_order_of_time() {
             assert_eq!(events.len(), count);
             assert!(events.is_sorted_by_key(|it| it.time));
         }
+        db.prune_withdrawal_events(TIME.plus_ms(400 * 86_400_000 + 1)).await.unwrap();
+        db.publish_withdrawal_events().await.unwrap();
+        let kept = db.withdrawal_events(EventPlace(0), 999).await.unwrap();
+        assert_eq!(Vec::from_iter(kept.iter().map(|it| it.step)), [WithdrawalStep::Sent; 210]);
     });
 }
