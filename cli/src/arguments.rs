@@ -339,7 +339,7 @@ pub enum PaymentsCommand {
     Show(PaymentArguments),
     /// List payments and holds of all accounts from the index, newest first.
     List(Box<ListArguments>),
-    /// Erase for good the texts of a payment, or of all payments of a customer or merchant.
+    /// Permanently erase the texts of a payment, or of all payments of a customer or merchant.
     Erase(EraseArguments),
 }
 

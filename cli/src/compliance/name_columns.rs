@@ -15,7 +15,7 @@ const OWN: [&str; 8] = [
     "companyname",
     "businessname",
 ];
-/// A title that contains one of these words may hold a further name.
+/// A title that contains one of these words may hold another name.
 const FURTHER: [&str; 8] =
     ["name", "alias", "aka", "holder", "owner", "company", "beneficiary", "director"];
 /// The parts of a person's name, in the order in which they are joined.
@@ -64,7 +64,7 @@ fn usual(keys: &[String]) -> Vec<NameColumns> {
     let own = OWN.iter().flat_map(|title| titled(keys, title));
     let mut all: Vec<_> = own.map(|it| NameColumns { columns: vec![it], is_own: true }).collect();
     // The rest of a title, such as `spouse` in `spouse_first_name`, tells whose part it is. A
-    // repeated title belongs to a further person.
+    // repeated title belongs to another person.
     let mut people = BTreeMap::<_, Vec<[Option<usize>; 3]>>::new();
     for (column, key) in keys.iter().enumerate().filter(|it| !OWN.contains(&it.1.as_str())) {
         let key = key.replace("names", "name").replace("(s)", "");

@@ -22,7 +22,7 @@ impl Database {
         Ok(self.execute(take).await? == 1)
     }
 
-    /// Takes a lease from its holder, and keeps all others from it for good.
+    /// Takes a lease from its holder, and keeps all others from it permanently.
     pub async fn block_lease(&self, name: &str) -> Result<()> {
         let block = "INSERT INTO leases VALUES (?, 'blocked', ?) ON CONFLICT (name) DO UPDATE \
             SET holder = excluded.holder, ends = excluded.ends WHERE leases.holder <> excluded.holder";

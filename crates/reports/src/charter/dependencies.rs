@@ -49,7 +49,7 @@ pub(super) async fn add(
 struct ChainValidators {
     chain: ChainId,
     engine: EngineKind,
-    /// The numbers of the present validators, and then those after each step of a change under way.
+    /// The numbers of the present validators, and then those after each step of a change in progress.
     sets: Vec<Vec<u16>>,
     answering: Vec<u16>,
 }

@@ -189,7 +189,7 @@ fn of_shape(change: &ShapeChange, charter: Option<&Charter>, names: &Names) -> S
         ShapeChange::AddChain(new) => {
             format!(
                 "Add chain {} with the validators {}.\n  It runs the engine raft, which tolerates no lying \
-                 validator, until a further resolution switches it to bft.",
+                 validator, until another resolution switches it to bft.",
                 new.id,
                 list(new.validators.keys())
             )
