@@ -1,7 +1,7 @@
 //! Connects to a cluster. Says within seconds if it is down, or if this machine's clock differs.
 
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
@@ -19,6 +19,8 @@ const CONNECT_WAIT: Duration = Duration::from_secs(3);
 const CONNECT_WAIT_PER_ROUTER: Duration = Duration::from_millis(1_200);
 /// The default of `--timeout`. Whoever gives more also wants to wait longer for a router.
 const USUAL_TIMEOUT: Duration = Duration::from_secs(60);
+pub static USUAL_TIMEOUT_TEXT: LazyLock<String> =
+    LazyLock::new(|| format!("{}s", USUAL_TIMEOUT.as_secs()));
 const CLOCK_WAIT: Duration = Duration::from_secs(1);
 /// A larger difference between the clocks gets a warning.
 pub const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(10);

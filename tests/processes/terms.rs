@@ -56,8 +56,10 @@ fn a_payment_is_refunded_in_parts_and_never_beyond_its_amount() {
     let first = cluster.id_of(&refund(" 3.00"));
     cluster.says(&refund(" 3.00"), 1, &["3.00 GBP of the payment", "--refunded-before 300"]);
     cluster.says(&refund(" 8.99 --refunded-before 3.00"), 1, &["7.00 GBP is left"]);
+    cluster.says(&refund(" 2.00 --key stale --refunded-before 0"), 1, &[]);
     cluster.says(&refund(" --key rest"), 0, &["committed 7.00 GBP shop ann"]);
     cluster.says(&refund(" --key rest"), 0, &["7.00 GBP", "not paid again"]);
+    cluster.says(&refund(" --key stale"), 1, &["key_reused 0.00 GBP"]);
     let late = cluster.id_of(&refund(""));
     cluster.says(&format!("payment {late}"), 0, &["refused refund_exceeds_payment"]);
     cluster.says(&format!("payment {paid}"), 0, &["10.00 GBP of it is refunded"]);
@@ -67,7 +69,42 @@ fn a_payment_is_refunded_in_parts_and_never_beyond_its_amount() {
     cluster.says(&format!("verify {proof}"), 0, &["refund_of", &paid]);
     cluster.says("pay shop ann 0.01", 0, &[]);
     cluster.says("account ann", 0, &["50.01 GBP", "payout shop ann 0.01", "refund shop ann 7.00"]);
+
+    cluster.says("accounts open bob --asset GBP", 0, &[]);
+    for (paid, by) in [
+        ("pay ann shop=3.00,platform=1.00", ""),
+        ("pay ann bob 3.00 --require-final", " --returned-by bob"),
+    ] {
+        let refund = format!("refund {}{by} --require-final", cluster.id_of(paid));
+        for (more, code, said) in [
+            ("1.00 --key a", 0, "committed"),
+            ("1.00 --key b", 0, "committed"),
+            ("--key c", 0, "committed 1.00"),
+            ("--key c", 0, "paid before"),
+            ("--key a", 1, "key_reused"),
+            ("--key b", 1, "key_reused"),
+        ] {
+            cluster.says(&format!("{refund} {more}"), code, &[said]);
+        }
+    }
     cluster.says("books", 0, &[]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_two_waiting_refunds_only_the_last_was_for_the_rest() {
+    let cluster = market();
+    let (client, paid) = (cluster.client().await, cluster.id_of("pay ann shop 10.00"));
+    let found = client.refundable(paid.parse().unwrap(), None).await.unwrap();
+    cluster.run(&["merchants", "--settled"]);
+    let _paused = cluster.pause(&["hf-1"]);
+    for (key, amount) in [("part", "3.00"), ("rest", "7.00")] {
+        let line = format!("refund {paid} {amount} --key {key} --timeout 5");
+        cluster.says_in_time(&line, &["unknown"], 0, &["awaiting_funds"]);
+    }
+    for (key, expected) in [("part", 1_000), ("rest", 700)] {
+        let amount = client.rest_to_refund(&found, Some(Key::new(key).unwrap()), None).await;
+        assert_eq!(amount.unwrap().get(), expected);
+    }
 }
 
 #[test]
@@ -123,6 +160,7 @@ fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
     cluster.says(&capture("--key last"), 0, &["committed 5.00 GBP"]);
     cluster.says(&capture("--key last"), 0, &["paid before"]);
     cluster.says(&capture("--key second"), 1, &["key_reused"]);
+    assert_eq!(cluster.fields_of(&capture("--key late"), &["amount"]), json!(["0"]));
     cluster.says("books", 0, &[]);
 }
 

@@ -23,7 +23,7 @@ use super::pay::related::HoldFacts;
 use super::payment_exchange::{self, ShownExchange};
 use super::verify::{Proof, write};
 use super::{currency, if_known, payment_cells};
-use crate::connect::connect_within;
+use crate::connect::{USUAL_TIMEOUT_TEXT, connect_within};
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
 use crate::names::HurriedLabels;
 use crate::output::{Extended, Format, NamedCell, Rows, print};
@@ -86,7 +86,7 @@ pub struct PaymentArguments {
     #[arg(long, value_name = "FILE")]
     document_proof: Option<PathBuf>,
     /// How long the whole command may take, such as 5s.
-    #[arg(long, default_value = "60s", value_parser = parse_timeout)]
+    #[arg(long, default_value = USUAL_TIMEOUT_TEXT.as_str(), value_parser = parse_timeout)]
     timeout: Duration,
 }
 

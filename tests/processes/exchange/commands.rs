@@ -132,6 +132,7 @@ fn a_key_answers_only_for_its_own_refund(bank: &Bank) {
     }
     let rest = format!("refund {one} --key rest");
     bank.says(&rest, 0, &[&field(&bank.json(&rest), "id"), "was not paid again"]);
+    bank.says(&format!("refund {one} --key one"), 1, &["key_reused"]);
 }
 
 fn signers_see_both_amounts(bank: &Bank) {

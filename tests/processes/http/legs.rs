@@ -39,6 +39,7 @@ fn the_rest_is_refunded_once(api: &Api) {
     let same = json!({"id": first.field("id"), "replayed": true, "description": "broken"});
     refund("rest", json!({"description": "other"})).is(201, &same);
     refund("rest", json!({})).is(201, &with(same, &json!({"description": null})));
+    refund("part", json!({})).has_problem(422, "key_reused");
     refund("more", json!({})).has_problem(402, "refund_exceeds_payment");
     api.get(&url).is(200, &json!({"amount_refunded": "500"}));
     wait_until("both refunds are listed", Duration::from_secs(60), || {

@@ -89,6 +89,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
                 let rest =
                     legs.iter().try_fold(remaining, |rest, leg| rest.checked_sub(leg.amount));
                 let rest = rest.unwrap_or_default();
+                let is_for_rest = amount.is_none();
                 let amount = match amount {
                     Some(text) => commands::amount(client, text, payment.asset).await?,
                     None => client.rest_to_capture(&payment, rest, options.key, options.id).await?,
@@ -97,6 +98,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
                 let mut labels = HurriedLabels::new(client, root);
                 let mut prepared = Prepared::labelled(&mut labels, capture).await;
                 prepared.payees.extend(payees);
+                prepared.rest = (is_for_rest && amount == payment.amount).then_some(remaining);
                 Ok(prepared)
             });
             captured.await

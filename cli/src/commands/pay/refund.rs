@@ -80,6 +80,7 @@ async fn prepare(client: &Client, root: &Path, arguments: &RefundArguments) -> R
     };
     let mut labels = HurriedLabels::new(client, root);
     let mut prepared = Prepared::labelled(&mut labels, found.refund(amount, before)).await;
+    prepared.rest = (arguments.amount.is_none() && amount == paid.amount).then(|| found.rest());
     for leg in client.other_legs(&found).await? {
         let (payee, amount) = (labels.of(leg.credit).await, client.money(leg.amount, leg.asset));
         prepared.other_legs.push(Leg { id: leg.id, payee, amount });

@@ -133,7 +133,13 @@ impl Report {
                 (id, outcome, first, reason)
             }
         };
-        Self { id: Some(id), status, outcome, first_id, ..Self::unknown(client, prepared, reason) }
+        let mut report = Self::unknown(client, prepared, reason);
+        if let (Status::Refused | Status::NotAccepted, Some(rest), Some((shown, _))) =
+            (status, prepared.rest, &mut report.submitted)
+        {
+            *shown = client.money(rest, prepared.request.payment().asset);
+        }
+        Self { id: Some(id), status, outcome, first_id, ..report }
     }
 
     pub fn with_names(self, [payer, payee]: [String; 2]) -> Self {

@@ -7,7 +7,8 @@ use anyhow::Result;
 use clap::Args;
 use tokio::task::JoinHandle;
 use tributary_client::{
-    AccountId, AmountText, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request, reference_of,
+    AccountId, Amount, AmountText, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request,
+    reference_of,
 };
 use tributary_reports::texts::SentTexts;
 
@@ -15,6 +16,7 @@ use super::exchange::learn_assets;
 use super::related::Leg;
 use crate::commands::signatures::{ApprovalOptions, SignatureOptions};
 use crate::commands::texts::{TextOptions, parse_reference};
+use crate::connect::USUAL_TIMEOUT_TEXT;
 use crate::documents::DocumentOptions;
 use crate::names::{HurriedLabels, Name, find_customer, lacks_name};
 use crate::output::Format;
@@ -42,7 +44,7 @@ pub struct SubmitOptions {
     #[arg(long, value_name = "PERIOD", requires = "key", value_parser = parse_key_period)]
     keep_key: Option<Duration>,
     /// How long the whole command may take, such as 5s.
-    #[arg(long, default_value = "60s", value_parser = parse_timeout)]
+    #[arg(long, default_value = USUAL_TIMEOUT_TEXT.as_str(), value_parser = parse_timeout)]
     pub timeout: Duration,
     /// Exit with 3 instead of 0 if a refund or transfer is still pending.
     #[arg(long)]
@@ -118,6 +120,8 @@ pub struct Prepared {
     pub payees: Vec<String>,
     /// For a refund of one leg of a split: those that it does not give back.
     pub other_legs: Vec<Leg>,
+    /// What was left for a request for the rest, if it names the whole amount only to be refused.
+    pub rest: Option<Amount>,
 }
 
 impl<'a> Submission<'a> {
@@ -154,7 +158,7 @@ impl SubmitOptions {
 
 impl Prepared {
     pub const fn new(request: Request, payer: String, payees: Vec<String>) -> Self {
-        Self { request, payer, payees, other_legs: Vec::new() }
+        Self { request, payer, payees, other_legs: Vec::new(), rest: None }
     }
 
     /// For a request whose accounts come from an earlier payment or hold.

@@ -171,7 +171,7 @@ impl Client {
         }
     }
 
-    async fn exchange_on(
+    pub(super) async fn exchange_on(
         &self,
         chain: ChainId,
         id: PaymentId,

@@ -25,7 +25,7 @@ pub struct Refundable {
     /// If it is a leg: the id of its split or capture, which is also the id of the first leg.
     pub leg_of: Option<PaymentId>,
     chain: ChainId,
-    proved: ProvedPayment,
+    pub(super) proved: ProvedPayment,
 }
 
 impl Refundable {

@@ -4,11 +4,14 @@
 //! changed the rest. But if the key or id was used for only a part, the request must have another amount, so that
 //! the chain answers `key_reused` or `id_reused` instead of that part's outcome.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
 use tributary_ledger::proof::ExchangeProof;
 use tributary_ledger::refund_account;
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, Link, OutcomeCode, PaymentId, TimeMs};
+use tributary_types::{AccountId, Amount, ChainId, Link, OutcomeCode, PaymentId, TimeMs};
 use tributary_wire::query::{AnswerValue, EventsFrom, HistoryEntry, PAGE_ENTRIES_MAX, Query};
 
 use crate::{AskError, Client, Key, LookupError, Refundable};
@@ -17,8 +20,9 @@ use crate::{AskError, Client, Key, LookupError, Refundable};
 const READ_BEFORE_MS: u64 = 5_000;
 /// Most pages of one chain's events that are searched for failed refunds.
 const EVENT_PAGES_MAX: usize = 64;
-/// Most entries of one chain's history that are searched for earlier captures.
+/// Most entries of one chain's history that are searched for other captures or refunds.
 const HISTORY_ENTRIES_MAX: usize = 100_000;
+const NO_END: TimeMs = TimeMs::new(u64::MAX);
 
 /// The submission that has used a key or id, with its latest outcome.
 #[derive(Clone, Copy)]
@@ -27,6 +31,14 @@ struct FirstUse {
     amount: Amount,
     code: OutcomeCode,
     time: TimeMs,
+}
+
+/// What a refund gives back.
+#[derive(Clone, Copy)]
+struct Original<'a> {
+    paid: &'a Payment,
+    time: TimeMs,
+    exchange: Option<&'a ExchangeProof>,
 }
 
 #[doc(hidden)]
@@ -42,8 +54,9 @@ impl Client {
         id: Option<PaymentId>,
     ) -> Result<Amount, AskError> {
         let paid = &of.payment;
+        let original = Original { paid, time: of.proved.header.time, exchange: None };
         Ok(match self.first_use((paid.credit, paid.debit), key, id).await? {
-            Some(first) if Box::pin(self.was_for_rest(paid, first)).await? => first.amount,
+            Some(first) if Box::pin(self.was_for_rest(original, first)).await? => first.amount,
             other => new_amount(of.rest(), paid.amount, other),
         })
     }
@@ -83,10 +96,18 @@ impl Client {
         of: &ExchangeProof,
         amount: Option<Amount>,
     ) -> Result<bool, AskError> {
+        let (code, time) = (back.first.receipt.code, back.block.header.time);
+        let first = FirstUse { id: back.id(), amount: back.sent().amount, code, time };
+        let original =
+            Original { paid: &of.received(), time: of.block.header.time, exchange: Some(of) };
+        Ok(amount.is_none_or(|it| it == first.amount)
+            && self.gives_back(back, of).await?
+            && (amount.is_some() || Box::pin(self.was_for_rest(original, first)).await?))
+    }
+
+    async fn gives_back(&self, back: &ExchangeProof, of: &ExchangeProof) -> Result<bool, AskError> {
         let (id, sent, paid, header) = (back.id(), back.sent(), of.received(), &back.block.header);
-        if (sent.debit, sent.credit) != (paid.credit, paid.debit)
-            || amount.is_some_and(|it| it != sent.amount)
-        {
+        if (sent.debit, sent.credit) != (paid.credit, paid.debit) {
             return Ok(false);
         }
         let query = Query::RefundedExchange(id);
@@ -94,16 +115,13 @@ impl Client {
             AnswerValue::RefundedExchange(id) => Some(id),
             _ => None,
         });
-        let is_its_refund = match named.await {
+        Ok(match named.await {
             // Release 0.3 does not know the question. The refunded sum is then the only evidence.
             Err(AskError::Refused(_)) => {
                 sent.amount <= self.refunded(refund_account(&paid), paid.id).await?
             }
             named => named?.value == Some(of.id()),
-        };
-        let (code, time) = (back.first.receipt.code, header.time);
-        let first = FirstUse { id, amount: sent.amount, code, time };
-        Ok(is_its_refund && (amount.is_some() || self.was_for_rest(&paid, first).await?))
+        })
     }
 
     /// The amount of the submission that has used this key, or else this id, between two accounts.
@@ -151,12 +169,9 @@ impl Client {
         }
         let made = self.payment_at(hold.debit, hold.id).await?;
         let period = made.ok_or(LookupError::Unknown(hold.id))?.1.time..capture.time.plus_ms(1);
-        // The customer's history is shorter, but only its own institution may read it.
-        let is_own = hold.debit.institution() == self.institution();
-        let (account, mut is_complete) = (if is_own { hold.debit } else { hold.credit }, true);
+        let mut is_complete = true;
         for chain in self.chains_of(hold.debit) {
-            let history = self.history(chain, account);
-            let mut entries = history.take_within(&period, HISTORY_ENTRIES_MAX).await?;
+            let mut entries = self.history_between(chain, hold, &period).await?;
             is_complete &= entries.len() < HISTORY_ENTRIES_MAX;
             entries.retain(|it| {
                 it.payment.debit == hold.debit
@@ -170,52 +185,149 @@ impl Client {
             }
         }
         if left > 0 && !is_complete {
-            let reason = format!(
-                "the capture {id} has this key or id, and is paid. The history is too long to tell \
-                 whether it took the rest. No further money moved: retry with its amount"
-            );
-            return Err(AskError::Refused(reason).into());
+            return Err(history_too_long(id).into());
         }
         Ok(left == 0)
     }
 
-    /// Whether `first` can have asked for all that was left of `paid` then.
-    async fn was_for_rest(&self, paid: &Payment, first: FirstUse) -> Result<bool, AskError> {
+    /// Entries, newest first, that include the captures or refunds of `of`.
+    async fn history_between(
+        &self,
+        chain: ChainId,
+        of: &Payment,
+        period: &Range<TimeMs>,
+    ) -> Result<Vec<HistoryEntry>, AskError> {
+        // The customer's history is shorter than the merchant's, but not everyone may read it.
+        let customer = routing_account(of.credit, of.debit);
+        let account = if self.access().covers(customer) { customer } else { of.credit };
+        self.history(chain, account).take_within(period, HISTORY_ENTRIES_MAX).await
+    }
+
+    /// Whether `first` can have asked for all that was left then.
+    async fn was_for_rest(&self, of: Original<'_>, first: FirstUse) -> Result<bool, AskError> {
+        let paid = of.paid;
         if first.amount >= paid.amount {
             return Ok(first.amount == paid.amount);
         }
         // The caller's sum can be from before `first`.
         let refunded = self.refunded(refund_account(paid), paid.id).await?;
-        let rest = paid.amount.checked_sub(refunded).unwrap_or_default();
+        let mut rest = paid.amount.get().saturating_sub(refunded.get());
+        // A refund that waits for funds is in no history, nor are those behind it.
+        let is_waiting = first.code == OutcomeCode::AwaitingFunds;
+        if rest == 0 && !is_waiting {
+            rest = Box::pin(self.refunded_after(of, first)).await?;
+        }
         let is_covered = match first.code.is_refused() {
-            true => rest <= first.amount,
+            true => rest <= first.amount.get(),
             // A sum without `first` has expired or is of another payment, which the chain detects.
-            false => rest.is_zero() || refunded < first.amount,
+            false => rest == 0 && !is_waiting || refunded < first.amount,
         };
-        Ok(is_covered || rest.get() <= self.freed_since(paid, first).await?)
+        Ok(is_covered || self.was_freed_since(paid, first, rest).await?)
     }
 
-    /// By how much the rest can have grown since `first` was made: a pending refund counts until it fails.
-    async fn freed_since(&self, paid: &Payment, first: FirstUse) -> Result<u128, AskError> {
-        // Pending refunds end in order, so none that `first` has counted fails after it is paid.
-        let end = if first.code.is_committed() { first.time } else { TimeMs::new(u64::MAX) };
-        let (limit, mut freed) = (PAGE_ENTRIES_MAX as usize, 0_u128);
+    /// What the refunds after `first` have taken of a payment that has nothing left.
+    async fn refunded_after(&self, of: Original<'_>, first: FirstUse) -> Result<u128, AskError> {
+        let next = first.time.plus_ms(1);
+        // The earlier refunds are the better evidence, because later ones can still wait for funds.
+        if !first.code.is_refused() {
+            let start = of.time.min(of.paid.id.time()).minus_ms(READ_BEFORE_MS);
+            let (earlier, is_complete) = self.refunded_within(of, first, start..next).await?;
+            let later = (of.paid.amount.get() - first.amount.get()).saturating_sub(earlier);
+            if later == 0 || is_complete {
+                return Ok(later);
+            }
+        }
+        let (later, is_complete) = self.refunded_within(of, first, next..NO_END).await?;
+        is_complete.then_some(later).ok_or_else(|| history_too_long(first.id))
+    }
+
+    /// The sum of the refunds that were made in a period, and whether all of it was read. If the period has
+    /// `first`, it ends before that.
+    async fn refunded_within(
+        &self,
+        of: Original<'_>,
+        first: FirstUse,
+        period: Range<TimeMs>,
+    ) -> Result<(u128, bool), AskError> {
+        let (paid, mut sum, mut is_complete) = (of.paid, 0_u128, true);
+        let id_of = |it: &HistoryEntry| match it.receipt.link() {
+            Some(Link::ExchangeOf(id)) => id,
+            _ => it.payment.id,
+        };
         for chain in self.chains_of(routing_account(paid.credit, paid.debit)) {
+            let mut entries = self.history_between(chain, paid, &period).await?;
+            is_complete &= entries.len() < HISTORY_ENTRIES_MAX;
+            entries.retain(|it| it.payment.debit == paid.credit || it.payment.credit == paid.debit);
+            // One that was waiting when `first` was refused is paid later, but was made earlier.
+            entries.retain(|it| !first.code.is_refused() || id_of(it).time() > first.id.time());
+            let start = entries.iter().rposition(|it| id_of(it) == first.id).map_or(0, |at| at + 1);
+            let mut seen = BTreeSet::new();
+            for entry in &entries[start..] {
+                // Only the newest entry counts: a refund in transit can come back.
+                let link = seen.insert(id_of(entry)).then(|| entry.receipt.link()).flatten();
+                let amount = match (link, of.exchange) {
+                    (Some(Link::RefundOf(id)), None) if id == paid.id => entry.payment.amount,
+                    (Some(Link::ExchangeOf(id)), Some(of)) => {
+                        match self.exchange_on(chain, id).await? {
+                            Some(back) if self.gives_back(&back, of).await? => back.sent().amount,
+                            _ => continue,
+                        }
+                    }
+                    _ => continue,
+                };
+                sum = sum.saturating_add(amount.get());
+            }
+        }
+        Ok((sum, is_complete))
+    }
+
+    /// Whether failures since `first` was made explain this rest, and the refunds that wait behind `first`. A
+    /// pending refund counts until it fails.
+    async fn was_freed_since(
+        &self,
+        paid: &Payment,
+        first: FirstUse,
+        mut rest: u128,
+    ) -> Result<bool, AskError> {
+        // Pending refunds end in order, so none that `first` has counted fails after it is paid.
+        let end = if first.code.is_committed() { first.time } else { NO_END };
+        let (limit, mut freed, mut is_complete) = (PAGE_ENTRIES_MAX as usize, 0_u128, true);
+        'chains: for chain in self.chains_of(routing_account(paid.credit, paid.debit)) {
             let mut from =
                 EventsFrom::Time(first.id.time().min(first.time).minus_ms(READ_BEFORE_MS));
+            let mut is_behind = false;
             for _ in 0..EVENT_PAGES_MAX {
                 let page = self.events_of(chain, Some(paid.credit), from, limit).await?;
-                let failed =
-                    page.entries.iter().filter(|it| it.time <= end && frees(it, paid, first));
-                freed = failed.fold(freed, |sum, it| sum.saturating_add(it.payment.amount.get()));
+                for event in page.entries.iter().filter(|it| it.time <= end) {
+                    let Payment { id, amount, .. } = event.payment;
+                    if frees(event, paid, first) {
+                        freed = freed.saturating_add(amount.get());
+                    } else if event.receipt.code == OutcomeCode::AwaitingFunds
+                        && event.receipt.link() == Some(Link::RefundOf(paid.id))
+                    {
+                        rest = rest.saturating_add(if is_behind { amount.get() } else { 0 });
+                        is_behind |= (id, event.receipt.code) == (first.id, first.code);
+                    }
+                }
                 if page.more_from.is_none_or(|time| time > end) {
-                    break;
+                    continue 'chains;
                 }
                 from = EventsFrom::Position(page.next);
             }
+            is_complete = false;
         }
-        Ok(freed)
+        if rest > freed && !is_complete {
+            return Err(history_too_long(first.id));
+        }
+        Ok(rest <= freed)
     }
+}
+
+fn history_too_long(first: PaymentId) -> AskError {
+    AskError::Refused(format!(
+        "the payment {first} has this key or id. The history is too long to tell whether it was for \
+         the rest. No further money moved: retry with its amount"
+    ))
 }
 
 /// Whether this can be the failure of `first`, or of a refund of `paid` that was pending beside it. A refusal does
