@@ -242,7 +242,7 @@ impl<'a> Listing<'a> {
         let Some(change) = self.change_to(processes)? else { return Ok(()) };
         let (client, hf_chain) = (self.client, self.client.genesis().hf_chain());
         if self.proof.is_none() {
-            let rules = client.admin().rules().await?.into_iter().find(|it| it.chain == hf_chain);
+            let rules = client.admin().rules_where(|it| it == hf_chain).await?.pop();
             ensure!(
                 rules.is_some_and(|it| it.value.version >= RULES_WITH_TOPOLOGY),
                 "the ledger keeps no topology yet: upgrade all programs, then run `tributary rules upgrade`"

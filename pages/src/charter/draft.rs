@@ -162,7 +162,7 @@ async fn validators(visit: &Visit) -> Outcome<Draft> {
 
 async fn engine(visit: &Visit) -> Outcome<Draft> {
     let (chain, client) = (ChainId::new(required(visit, "chain")?), patient_client(visit));
-    let rules = client.admin().rules().await?.into_iter().find(|it| it.chain == chain);
+    let rules = client.admin().rules_where(|it| it == chain).await?.pop();
     let rules = rules.ok_or_else(|| Failure::wrong("There is no such chain."))?;
     let now = client.admin().engine(chain).await?;
     if now.stage != EngineStage::Raft {

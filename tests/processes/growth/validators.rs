@@ -88,10 +88,13 @@ fn cluster_up_does_not_wait_for_a_node_that_leaves_meanwhile() {
 }
 
 #[test]
-fn a_chain_gets_a_new_validator_while_another_chain_is_down() {
+fn the_cluster_changes_while_another_chain_is_down() {
     let cluster = Cluster::up(SMALL);
     cluster.says("chain add", 0, &[]);
     lose(&cluster, "shard-4-1");
+    for line in ["placement add --slots 7 --dry-run", "chain move --slots 7 --to 2", "chain add"] {
+        cluster.says(line, 0, &[]);
+    }
     cluster.says("validator replace 0 --chain 1 --no-wait", 0, &["Another chain does not answer"]);
     wait_until("the new validator votes", WAIT, || {
         cluster.json(&["validator", "list", "--chain", "1"])[0]["validator"] == 1

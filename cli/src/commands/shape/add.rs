@@ -15,7 +15,7 @@ use super::drains::Drains;
 use super::engine::switch_added;
 use super::moves::{self, Wanted};
 use super::orders::{
-    Options, check_rules, not_started_here, order, read, upgrade_added_chains, watch,
+    Options, check_first_use, not_started_here, order, read, upgrade_added_chains, watch,
 };
 use crate::cluster::arguments::{engine_parser, parse_replicas};
 use crate::cluster::grow::LocalCluster;
@@ -58,7 +58,7 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let shape = read(client).await?.value;
-    check_rules(client).await?;
+    check_first_use(client).await?;
     let remote = || {
         not_started_here(
             root,
@@ -147,7 +147,7 @@ async fn prepare_for_slots(
     id: ChainId,
     engine: EngineKind,
 ) -> Result<()> {
-    upgrade_added_chains(client, root, &[]).await?;
+    upgrade_added_chains(client, root, &[id], &[]).await?;
     if engine.is_raft() { Ok(()) } else { switch_added(client, root, id).await }
 }
 

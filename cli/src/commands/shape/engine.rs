@@ -68,8 +68,9 @@ pub async fn switch_added(client: &Client, root: &Path, chain: ChainId) -> Resul
 impl EngineArguments {
     async fn carry_out(&self, client: &Client, root: &Path) -> Result<()> {
         let (chain, order) = (self.chain, ValidatorOrder::Engine(self.engine));
-        let rules = client.admin().rules().await.map_err(|error| explain(error.into(), root))?;
-        let version = rules.iter().find(|it| it.chain == chain).map(|it| it.value.version);
+        let rules = client.admin().rules_where(|it| it == chain).await;
+        let rules = rules.map_err(|error| explain(error.into(), root))?;
+        let version = rules.first().map(|it| it.value.version);
         let version = version.with_context(|| format!("there is no active chain {chain}"))?;
         let now = client.admin().engine(chain).await?;
         if now.stage != EngineStage::Raft

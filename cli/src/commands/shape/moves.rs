@@ -17,7 +17,9 @@ use tributary_reports::progress;
 use tributary_routing::{RouteTable, plan};
 
 use super::drains::{Drains, Wish, emptied};
-use super::orders::{Options, check_rules, order, read, upgrade_added_chains, user_chains, watch};
+use super::orders::{
+    Options, check_first_use, order, read, upgrade_added_chains, user_chains, watch,
+};
 use super::stuck::{Stuck, why_frozen, why_never};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
@@ -156,7 +158,7 @@ pub async fn run(
             None => bail!("there is no user chain {id}: `chain add` adds one"),
         }
     }
-    check_rules(client).await?;
+    check_first_use(client).await?;
     let mut drains = Drains::read(root);
     let ranges = wanted.plan(&shape, &client.genesis().routes, &drains)?;
     check_order(client, &shape, &ranges).await?;
@@ -213,7 +215,9 @@ pub async fn order_moves(
         tell(&format!("warning: only the other slots will move.\n{reasons}"));
     }
     let receivers: Vec<_> = ranges.iter().map(|range| range.chain).collect();
-    upgrade_added_chains(client, root, &receivers).await?;
+    let givers = shape.routes.misplaced(&ranges).map(|(giver, _)| giver);
+    let involved: Vec<_> = givers.chain(receivers.clone()).collect();
+    upgrade_added_chains(client, root, &involved, &receivers).await?;
     // Before the order, whose outcome may stay unknown.
     drains.note(wishes);
     drains.note(emptied(&shape.routes, &future_table(shape)?.with(&ranges)?));
@@ -224,8 +228,10 @@ pub async fn order_moves(
 /// A receiver whose block time is ahead would refuse the payments of the moved accounts as expired, and
 /// moving them back would not help. Times behind tell nothing: an idle chain makes no blocks.
 async fn check_clocks(client: &Client, ranges: &[SlotRange]) -> Result<()> {
+    let is_asked =
+        |chain| chain == client.genesis().hf_chain() || ranges.iter().any(|to| to.chain == chain);
     let times: Vec<_> =
-        client.admin().rules().await?.iter().map(|it| (it.chain, it.time)).collect();
+        client.admin().rules_where(is_asked).await?.iter().map(|it| (it.chain, it.time)).collect();
     // The HF chain's time counts too, in case this machine's clock is behind.
     let of_hf = times.iter().filter(|it| it.0 == client.genesis().hf_chain());
     let now = of_hf.fold(wall_clock(), |now, it| now.max(it.1));

@@ -57,6 +57,16 @@ pub async fn read(client: &Client) -> Result<AsOf<ShapeView>> {
     if_known(client.admin().shape().await)?.flatten().context(OLD_RULES)
 }
 
+/// Versions never fall, so only the first change asks every chain. One that is down stops no later change.
+pub async fn check_first_use(client: &Client) -> Result<()> {
+    let shape = read(client).await?.value;
+    let is_first = shape.added.is_empty()
+        && shape.moves.is_empty()
+        && shape.routes == client.genesis().routes
+        && client.admin().prove_shape().await?.is_none_or(|it| it.placement.is_empty());
+    if is_first { check_rules(client).await } else { Ok(()) }
+}
+
 /// Messages about the shape would block the channel to a chain with older rules.
 pub async fn check_rules(client: &Client) -> Result<()> {
     for rules in client.admin().rules().await? {
@@ -70,15 +80,19 @@ pub async fn check_rules(client: &Client) -> Result<()> {
 }
 
 /// An added chain begins with older rules than the cluster may have. Fails only if one of `receivers`
-/// keeps them, so that a chain with a lost replica can still be drained.
+/// keeps them, so that a chain with a lost replica can still be drained. Only the `involved` chains and the
+/// HF chain are asked.
 pub async fn upgrade_added_chains(
     client: &Client,
     root: &Path,
+    involved: &[ChainId],
     receivers: &[ChainId],
 ) -> Result<()> {
+    let is_asked = |chain| chain == client.genesis().hf_chain() || involved.contains(&chain);
     let deadline = Instant::now() + REPLICAS_WAIT;
     let error = loop {
-        match client.admin().upgrade_added_chains().await {
+        let rules = client.admin().rules_where(is_asked).await?;
+        match client.admin().upgrade_added_among(&rules).await {
             Ok(changed) => {
                 for chain in changed.iter().map(|it| it.outcome.chain) {
                     tell(&format!("Chain {chain} now has the rules of the other chains."));
@@ -95,7 +109,7 @@ pub async fn upgrade_added_chains(
             Err(error) => break explain(error, root),
         }
     };
-    let rules = client.admin().rules().await?;
+    let rules = client.admin().rules_where(is_asked).await?;
     let first = rules.iter().filter(|it| client.genesis().chain(it.chain).is_some());
     let version = first.map(|it| it.value.version).min().unwrap_or_default();
     let mut behind = rules.iter().filter(|it| it.value.version < version).map(|it| it.chain);

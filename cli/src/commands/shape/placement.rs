@@ -16,7 +16,7 @@ use tributary_routing::placement::PLACEMENT_RULES_MAX;
 use tributary_routing::plan::slots_of;
 
 use super::moves;
-use super::orders::{OLD_RULES, check_rules, read, user_chains};
+use super::orders::{OLD_RULES, check_first_use, read, user_chains};
 use crate::charter::consent::apply;
 use crate::commands::{currency, if_known};
 use crate::exit::tell;
@@ -107,7 +107,7 @@ pub async fn run(
             (ShapeChange::EndPlacement(rule), dry_run)
         }
     };
-    check_rules(client).await?;
+    check_first_use(client).await?;
     if dry_run {
         tell("Nothing is changed. The rules would be:");
     } else {

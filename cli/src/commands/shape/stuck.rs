@@ -121,7 +121,10 @@ pub async fn why_never(
             }
         }
         Some(Obstacle::Full) => {
-            let rules = client.admin().rules().await?;
+            let is_involved = |chain| {
+                shape.routes.misplaced(rest).any(|(giver, to)| [giver, to.chain].contains(&chain))
+            };
+            let rules = client.admin().rules_where(is_involved).await?;
             let is_new = |chain| {
                 rules
                     .iter()

@@ -62,9 +62,19 @@ impl Admin<'_> {
     /// # Errors
     /// [`AskError`] if a chain does not answer. Programs of release 0.1 refuse the request.
     pub async fn rules(self) -> Result<Vec<AsOf<RulesView>>, AskError> {
+        self.rules_where(|_| true).await
+    }
+
+    /// As [`Admin::rules`], but other chains than the wanted ones may be down.
+    #[doc(hidden)]
+    pub async fn rules_where(
+        self,
+        is_wanted: impl Fn(ChainId) -> bool,
+    ) -> Result<Vec<AsOf<RulesView>>, AskError> {
         self.client.learn_added_chains().await?;
-        let mut all = Vec::new();
-        for chain in self.client.chain_ids() {
+        let (mut all, mut chains) = (Vec::new(), self.client.chain_ids());
+        chains.retain(|it| is_wanted(*it));
+        for chain in chains {
             all.push(self.rules_of(chain).await?);
         }
         Ok(all)
@@ -83,6 +93,13 @@ impl Admin<'_> {
     /// # Errors
     /// [`RulesError::Unready`], [`RulesError::Ask`].
     pub async fn check_rules_known(self) -> Result<(), RulesError> {
+        self.check_rules_known_where(|_| true).await
+    }
+
+    async fn check_rules_known_where(
+        self,
+        is_wanted: impl Fn(ChainId) -> bool,
+    ) -> Result<(), RulesError> {
         let deadline = Instant::now() + self.client.deadline();
         let reply =
             self.client.routers().ask_until_answered(&RouterRequest::KnownRules, deadline).await?;
@@ -93,7 +110,9 @@ impl Admin<'_> {
         if answers.iter().any(|it| self.client.genesis().chain(it.0).is_none()) {
             self.client.learn_added_chains().await?;
         }
-        for chain in self.client.chain_ids() {
+        let mut chains = self.client.chain_ids();
+        chains.retain(|it| is_wanted(*it));
+        for chain in chains {
             let asked = answers.iter().filter(|it| it.0 == chain).map(|it| it.1).collect();
             for validator in self.validator_numbers(chain, asked).await? {
                 let answer = answers.iter().find(|it| (it.0, it.1) == (chain, validator));
@@ -158,23 +177,29 @@ impl Admin<'_> {
     /// # Errors
     /// [`RulesError`]. After [`RulesError::Unready`], the chains that it does not name are switched.
     pub async fn upgrade_added_chains(self) -> Result<Vec<RulesChanged>, RulesError> {
-        let (first, mut added): (Vec<_>, Vec<_>) = self
-            .rules()
-            .await?
-            .into_iter()
-            .partition(|it| self.client.genesis().chain(it.chain).is_some());
+        self.upgrade_added_among(&self.rules().await?).await
+    }
+
+    /// As [`Admin::upgrade_added_chains`], but asks only the chains whose `rules` are given.
+    #[doc(hidden)]
+    pub async fn upgrade_added_among(
+        self,
+        rules: &[AsOf<RulesView>],
+    ) -> Result<Vec<RulesChanged>, RulesError> {
+        let (first, mut added): (Vec<_>, Vec<_>) =
+            rules.iter().partition(|it| self.client.genesis().chain(it.chain).is_some());
         let version = first.iter().map(|it| it.value.version).min().unwrap_or_default();
         added.retain(|it| it.value.version < version);
         if added.is_empty() {
             return Ok(Vec::new());
         }
-        let mut unready = match self.check_rules_known().await {
+        let added: Vec<_> = added.iter().map(|it| it.chain).collect();
+        let unready = match self.check_rules_known_where(|it| added.contains(&it)).await {
             Err(RulesError::Unready(unready)) => unready,
             checked => checked.map(|()| Vec::new())?,
         };
-        unready.retain(|replica| added.iter().any(|it| it.chain == replica.chain));
         let mut changed = Vec::new();
-        for AsOf { chain, .. } in added {
+        for chain in added {
             if unready.iter().all(|replica| replica.chain != chain) {
                 changed.push(self.set_rules(SetRules { chain, version, limits: None }).await?);
             }

@@ -18,7 +18,7 @@ use tributary_routing::RouteTable;
 use self::measure::{Measurement, SEEN_SHARE_MIN, measure};
 use self::plan::{Load, Problem};
 use super::drains::{Drains, Wish};
-use super::orders::{Options, check_rules, read, user_chains};
+use super::orders::{Options, check_first_use, read, user_chains};
 use super::{moves, placement};
 use crate::commands::word;
 use crate::exit::tell;
@@ -54,7 +54,7 @@ pub async fn run(
 ) -> Result<()> {
     let BalanceArguments { over, options, .. } = arguments;
     let shape = read(client).await?;
-    check_rules(client).await?;
+    check_first_use(client).await?;
     // The HF chain's time counts too, in case this machine's clock is behind.
     let now = wall_clock().max(shape.time);
     let since = now.minus_ms(u64::try_from(over.as_millis())?);
