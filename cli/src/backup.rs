@@ -49,6 +49,10 @@ pub enum BackupCommand {
         #[command(flatten)]
         following: Following,
     },
+    /// End the warning and the alert about a backup that you gave up. --cluster is its auditor's directory.
+    ///
+    /// Nothing is deleted. The next `backup create` starts the monitoring again.
+    Forget,
     /// Execute the whole backup again, and check its signatures and books. It needs only the genesis.
     Verify {
         #[command(flatten)]
@@ -137,6 +141,7 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
             let manifest = create(layout, &open(place)?)?;
             (Report { manifest, chains: BTreeMap::new(), warnings: Vec::new() }, "is complete")
         }
+        BackupCommand::Forget => return forget(layout),
         BackupCommand::Verify { place, from_checkpoints } => {
             let start = if *from_checkpoints { Start::Checkpoint } else { Start::Genesis };
             let report = backup::verify_from(&open(place)?, &genesis()?, start)?;
@@ -237,16 +242,32 @@ fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
 }
 
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {
-    let ClientConfig { credentials, genesis, .. } = auditor(layout)?;
+    let config = auditor(layout)?;
+    let nodes = newest_topology(layout, &config)?;
+    Ok(backup::take(backup, &config.genesis, &nodes, &config.credentials)?)
+}
+
+fn forget(layout: &Layout) -> Result<()> {
+    let config = auditor(layout)?;
+    let nodes = newest_topology(layout, &config)?;
+    let failures = backup::forget(&config.genesis, &nodes, &config.credentials)?.join("; ");
+    ensure!(failures.is_empty(), "repeat the command, because not all nodes confirmed: {failures}");
+    let name = &config.credentials.identity().name;
+    tell(&format!("The nodes no longer report backups by \"{name}\"."));
+    Ok(())
+}
+
+fn newest_topology(layout: &Layout, auditor: &ClientConfig) -> Result<Topology> {
+    let ClientConfig { credentials, genesis, .. } = auditor;
     let stored = StoredTopology::of(&layout.topology());
     let (nodes, known) = (topology(layout, Topology::load)?, stored.newest());
-    let learnt = backup::newer_topology(&genesis, &nodes, &credentials, known.as_ref())
+    let learnt = backup::newer_topology(genesis, &nodes, credentials, known.as_ref())
         .map_err(anyhow::Error::from)
-        .and_then(|newer| Ok(newer.iter().try_for_each(|it| stored.store(it, &genesis))?));
+        .and_then(|newer| Ok(newer.iter().try_for_each(|it| stored.store(it, genesis))?));
     if let Err(error) = learnt {
         tell(&format!("warning: the backup asks the nodes of the last known topology: {error}"));
     }
-    Ok(backup::take(backup, &genesis, &topology(layout, Topology::load)?, &credentials)?)
+    topology(layout, Topology::load)
 }
 
 fn follow(layout: &Layout, backup: Backup, following: &Following) -> Result<()> {

@@ -492,7 +492,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The continuous backup by {{ $labels.backup }} has completed no run for {{ $value | humanizeDuration }}."
-          description: "A restore would lose all that was paid since. Start it, or read its log."
+          description: "A restore would lose all that was paid since. Start it, or read its log. If you gave it up, run `tributary backup forget`."
       # The average also finds a process that ends soon after each start.
       - alert: TributaryBackupOrObserverDown
         expr: >-

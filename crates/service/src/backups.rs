@@ -75,11 +75,23 @@ impl BackupRuns {
 
     /// Blocks on the disk, and logs a failure.
     pub fn save(&self) {
-        let json = serde_json::to_vec(&*self.lock()).map_err(io::Error::from);
-        let write = |json| tributary_files::replace(&self.file, json, tributary_files::PUBLIC_MODE);
-        if let Err(error) = json.and_then(write) {
+        if let Err(error) = self.write() {
             tracing::warn!("cannot write {}: {error}", self.file.display());
         }
+    }
+
+    /// Blocks on the disk.
+    ///
+    /// # Errors
+    /// If the file cannot be written. The backup is then known again after a restart.
+    pub fn forget(&self, auditor: &str) -> io::Result<()> {
+        self.lock().remove(auditor);
+        self.write()
+    }
+
+    fn write(&self) -> io::Result<()> {
+        let json = serde_json::to_vec(&*self.lock())?;
+        tributary_files::replace(&self.file, json, tributary_files::PUBLIC_MODE)
     }
 
     #[must_use]

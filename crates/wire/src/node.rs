@@ -124,6 +124,8 @@ pub enum NodeRequestOf<B> {
     Topology { known: Option<ProofVersion> },
     /// From routers: asks for the key with which the node would sign as this validator.
     ValidatorKey { chain: ChainId, validator: u16 },
+    /// From auditors: the caller takes no more backups, so their age is not reported. The reply is `BackedUp`.
+    ForgetBackup,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

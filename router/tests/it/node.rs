@@ -251,6 +251,7 @@ impl Handler for Node {
             NodeRequest::Deliver { .. }
             | NodeRequest::DeliverWatched { .. }
             | NodeRequest::BackedUp { .. }
+            | NodeRequest::ForgetBackup
             | NodeRequest::Topology { .. }
             | NodeRequest::ValidatorKey { .. }
             | NodeRequest::Outgoing { .. }

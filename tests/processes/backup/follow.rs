@@ -229,6 +229,10 @@ fn a_directory_follows_new_chains_and_validators_and_an_idle_cluster_writes_noth
     follower.catch_up();
     follower.stop();
     cluster.says("status --wait 60", 0, &["backup: the last backup by"]);
+    cluster.says("backup forget", 1, &["must be an auditor's directory"]);
+    let forget = format!("--cluster {} backup forget", vault.path("auditor").display());
+    cluster.says(&forget, 0, &["no longer report"]);
+    assert!(!cluster.run(&["status", "--wait", "60"]).contains("the last backup by"));
 
     let verified = ["Chain 4 began at its checkpoint", "is valid"];
     cluster.says(&vault.line("verify --from-checkpoints", "backup"), 0, &verified);

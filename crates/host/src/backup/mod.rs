@@ -50,7 +50,7 @@ pub(crate) use nodes::Nodes;
 pub use repack::repack;
 pub use replay::{verify, verify_from};
 pub use restore::{restore, restore_from, restore_observer};
-pub use take::{newer_topology, take};
+pub use take::{forget, newer_topology, take};
 
 use crate::observer::ObserverError;
 use crate::packs::PacksError;

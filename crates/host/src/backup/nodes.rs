@@ -189,6 +189,18 @@ impl<'a> Nodes<'a> {
         tasks
     }
 
+    /// Returns each node that has not confirmed, with the reason. An older program keeps no record of backups.
+    pub async fn forget_backup(&mut self) -> Vec<String> {
+        let mut failures = Vec::new();
+        for node in &self.topology.nodes {
+            let link = self.links.to(&node.name, node.address);
+            if let Err(reason) = ask_one(&link, &NodeRequest::ForgetBackup).await {
+                failures.push(format!("{}: {reason}", node.name));
+            }
+        }
+        failures
+    }
+
     async fn query<T>(
         &mut self,
         chain: ChainId,

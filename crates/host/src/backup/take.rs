@@ -82,6 +82,19 @@ pub fn newer_topology(
     with_nodes(genesis, topology, credentials, async |nodes| nodes.topology_after(known).await)
 }
 
+/// Tells all nodes that this auditor takes no more backups. Returns each node that has not confirmed, with the
+/// reason. Call it outside of a runtime.
+///
+/// # Errors
+/// [`BackupError::System`].
+pub fn forget(
+    genesis: &Genesis,
+    topology: &Topology,
+    credentials: &Credentials,
+) -> Result<Vec<String>, BackupError> {
+    with_nodes(genesis, topology, credentials, async |nodes| Ok(nodes.forget_backup().await))
+}
+
 fn with_nodes<T>(
     genesis: &Genesis,
     topology: &Topology,

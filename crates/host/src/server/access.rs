@@ -52,7 +52,7 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
         )
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
-        | (NodeRequest::BackedUp { .. }, Role::Auditor)
+        | (NodeRequest::BackedUp { .. } | NodeRequest::ForgetBackup, Role::Auditor)
         | (NodeRequest::SnapshotPart { .. }, Role::Node)
         | (NodeRequest::SealedPages { .. }, Role::Node)
         | (

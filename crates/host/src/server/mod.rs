@@ -215,6 +215,7 @@ impl Server {
                 let reply = self.backed_up(caller, chain, height, header).await;
                 reply.inspect(|_| self.record_backup(caller))
             }
+            NodeRequest::ForgetBackup => self.forget_backup(caller).await,
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }
     }

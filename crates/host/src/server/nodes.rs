@@ -84,6 +84,13 @@ impl Server {
         Ok(NodeReply::BackedUp)
     }
 
+    pub(super) async fn forget_backup(&self, auditor: &Identity) -> Result<NodeReply, NodeError> {
+        let (backups, name) = (Arc::clone(&self.backups), auditor.name.clone());
+        let saved = tokio::task::spawn_blocking(move || backups.forget(&name)).await;
+        let saved = saved.unwrap_or_else(|error| Err(error.into()));
+        saved.map(|()| NodeReply::BackedUp).map_err(|it| NodeError::Unavailable(it.to_string()))
+    }
+
     pub(super) fn record_backup(&self, auditor: &Identity) {
         if self.backups.record(&auditor.name, tributary_service::wall_clock()) {
             let backups = Arc::clone(&self.backups);

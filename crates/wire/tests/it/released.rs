@@ -82,6 +82,7 @@ const LATER: &[(&str, &str, &str)] = &[
     ("NodeRequest", "SubmitProved", NEW_REQUEST),
     ("NodeRequest", "ConfirmBatch", NEW_REQUEST),
     ("NodeRequest", "BackedUp", "a new request: a node that refuses it removes no blocks"),
+    ("NodeRequest", "ForgetBackup", NEW_REQUEST),
     ("NodeReply", "BackedUp", NEW_REPLY),
     ("NodeRequest", "Topology", "a new request: only nodes of later releases are asked"),
     ("NodeReply", "Topology", NEW_REPLY),
