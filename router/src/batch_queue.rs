@@ -23,18 +23,22 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::terms;
+use tributary_decisions::key_aliases;
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
 use tributary_service::keys;
+use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::node::EARLIER_BATCHES_MAX;
 use tributary_wire::router::RouterError;
+use tributary_wire::{RefusalCause, released};
 
 use crate::batch_builder::{BatchBuilder, QueuedPart, distribute};
-use crate::chain_client::ChainClient;
+use crate::chain_client::{Aliases, ChainClient};
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 use crate::part_outcomes::PartOutcomes;
+use crate::routes::Routes;
 
 /// How long a front-end should wait before it retries after a queue was full: about the duration of
 /// one batch under load.
@@ -83,6 +87,8 @@ pub struct BatchSender {
     capacity: Capacity,
     chain: Arc<ChainClient>,
     signer: Arc<Signer>,
+    /// Is told when a read of keys shows that slots have moved.
+    pub(crate) routes: Option<Arc<Routes>>,
     gauge: Gauge,
     /// Whether the chain has executed a batch with terms.
     takes_terms: bool,
@@ -147,6 +153,7 @@ impl BatchQueue {
             capacity: capacity.clone(),
             chain,
             signer,
+            routes: None,
             gauge,
             takes_terms: false,
             has_version_8: false,
@@ -253,15 +260,13 @@ impl BatchSender {
 
     async fn send(&mut self, mut builder: BatchBuilder) {
         let begin = Instant::now();
-        // Older rules are asked about before each batch, so that aliases count from the first
-        // payment after an upgrade.
-        if !self.takes_key_aliases && builder.joined.has_key_aliases() {
-            match self.chain.rules_version().await {
-                Ok(RULES_WITH_KEY_ALIASES..) => self.takes_key_aliases = true,
-                Ok(_) => builder.joined.remove_key_aliases(),
-                Err(error) => std::mem::take(&mut builder).fail(error),
+        let aliases = match self.adapt_aliases(&mut builder.joined).await {
+            Ok(aliases) => aliases,
+            Err(error) => {
+                builder.fail(released::as_text(error));
+                return metric::set(&self.gauge, self.capacity.taken());
             }
-        }
+        };
         let Some((batch, parts)) = builder.sign(self.chain.id(), &self.signer).await else {
             return metric::set(&self.gauge, self.capacity.taken());
         };
@@ -275,7 +280,7 @@ impl BatchSender {
         self.under_way.spawn(async move {
             let (has_terms, needs_version_8) =
                 (!batch.terms.is_empty(), terms::need_version_8(&batch.terms));
-            let result = chain.submit_after(batch, earlier).await;
+            let result = chain.submit_after(batch, earlier, aliases).await;
             drop(open);
             let (is_executed, request_count) = (result.is_ok(), parts.len());
             distribute(parts, result);
@@ -284,6 +289,33 @@ impl BatchSender {
             let pause_end = begin + took + pause_after(request_count, took);
             FinishedBatch { is_executed, has_terms, needs_version_8, took, pause_end }
         });
+    }
+
+    /// Removes the aliases of keys if the chain has older rules. It asks such a chain before each
+    /// batch, so that aliases count from the first payment after an upgrade.
+    async fn adapt_aliases(&mut self, part: &mut RequestPart) -> Result<Aliases, RouterError> {
+        if self.takes_key_aliases || !part.has_key_aliases() {
+            return Ok(Aliases::Unchanged);
+        }
+        match self.chain.rules_version().await? {
+            RULES_WITH_KEY_ALIASES.. => {
+                self.takes_key_aliases = true;
+                return Ok(Aliases::Unchanged);
+            }
+            ..=RULES_OF_FIRST_RELEASE => part.remove_key_aliases(),
+            _ => {
+                let sender = self.signer.institution;
+                let keys = key_aliases::to_read(sender, &part.payments, &part.terms);
+                let is_kept = self.chain.keeps_keys(&keys).await;
+                if let Err(RouterError::RefusedFor(RefusalCause::Outdated(_))) = is_kept {
+                    // The slot and its keys could arrive between this read and the batch.
+                    self.routes.iter().for_each(|routes| routes.report_outdated());
+                    return Err(RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS });
+                }
+                key_aliases::remove(sender, &part.payments, &mut part.terms, &is_kept?);
+            }
+        }
+        Ok(Aliases::Removed)
     }
 
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the

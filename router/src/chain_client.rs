@@ -9,6 +9,7 @@
 
 mod batches;
 mod confirmed;
+mod key_aliases;
 mod own_word;
 mod proved;
 
@@ -178,7 +179,7 @@ impl ChainClient {
         match self.read(Query::Rules).await.map(|answer| answer.value) {
             Ok(AnswerValue::Rules(rules)) => Ok(rules.version),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
-            Err(RouterError::Refused(_) | RouterError::RefusedFor(_)) => Ok(RULES_OF_FIRST_RELEASE),
+            Err(error) if error.is_undecodable() => Ok(RULES_OF_FIRST_RELEASE),
             Err(error) => Err(error),
         }
     }
@@ -251,8 +252,13 @@ impl ChainClient {
     ) -> Result<NodeReply, RouterError> {
         let deadline = Instant::now() + Duration::from_millis(timeout_ms);
         let mut retry_state = RetryState::new(self.id, timeout_ms);
-        let mut backoff = Backoff::new();
+        let (mut backoff, mut is_first_turn) = (Backoff::new(), true);
         while let Some(validator) = self.wait_for_leader(deadline).await {
+            if !std::mem::take(&mut is_first_turn)
+                && matches!(request, Request::Batch(.., Aliases::Removed))
+            {
+                self.check_resend().await?;
+            }
             if let Some(earlier) = request.earlier().filter(|_| !self.orders_batches(validator)) {
                 earlier.wait_for_oldest(deadline).await;
                 continue;
@@ -371,17 +377,24 @@ impl ChainClient {
     }
 }
 
+/// What the router did to the aliases of a batch's idempotency keys.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Aliases {
+    Unchanged,
+    Removed,
+}
+
 enum Request<'a> {
     Read(Bytes),
     Encoded(Bytes),
-    Batch(&'a Batch, &'a EarlierBatches),
+    Batch(&'a Batch, &'a EarlierBatches, Aliases),
 }
 
 impl Request<'_> {
     /// `None` once all have their results.
     fn earlier(&self) -> Option<&EarlierBatches> {
         match self {
-            Self::Batch(_, earlier) if !earlier.is_empty() => Some(earlier),
+            Self::Batch(_, earlier, _) if !earlier.is_empty() => Some(earlier),
             _ => None,
         }
     }
@@ -389,7 +402,7 @@ impl Request<'_> {
     fn bytes(&self) -> Bytes {
         let (batch, after) = match self {
             Self::Read(bytes) | Self::Encoded(bytes) => return bytes.clone(),
-            Self::Batch(batch, earlier) => (Canonical(BatchRef(*batch)), earlier.signatures()),
+            Self::Batch(batch, earlier, _) => (Canonical(BatchRef(*batch)), earlier.signatures()),
         };
         Bytes::from(encode(&match after.is_empty() {
             true => NodeRequestOf::Submit(batch),

@@ -89,7 +89,8 @@ impl ChainStarter {
         let id = chain.id();
         let (queues, senders) =
             ChainQueues::new(Arc::clone(&chain), self.signer.as_ref(), &self.limits);
-        for sender in senders {
+        for mut sender in senders {
+            sender.routes = Some(Arc::clone(&self.handler.routes));
             self.supervisor.task(&format!("batch queue of chain {id}"), async move {
                 sender.run().await;
                 Ok::<(), Infallible>(())

@@ -123,11 +123,14 @@ impl Routes {
             Ok(AnswerValue::Shape(Some(shape))) => {
                 drop(self.wait_for(shape.routes.version()).await)
             }
-            Err(RouterError::RefusedFor(RefusalCause::Outdated(_))) => {
-                self.report_version(self.in_use().table().version().saturating_add(1));
-            }
+            Err(RouterError::RefusedFor(RefusalCause::Outdated(_))) => self.report_outdated(),
             _ => {}
         }
+    }
+
+    /// Asks for a later table than the one in use.
+    pub(crate) fn report_outdated(&self) {
+        self.report_version(self.in_use().table().version().saturating_add(1));
     }
 
     /// Adds what leads to the proof's validators. Without an answer the proof then fails.

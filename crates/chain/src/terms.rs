@@ -277,7 +277,7 @@ impl Terms {
         matches!(self.key, Some(CallerKey { alias: Some(_), .. }))
     }
 
-    /// For a chain or a program that does not know version 8 of the rules.
+    /// For a receiver from before version 8 of the rules. If the chain keeps only the alias, the payment then pays again.
     pub const fn remove_key_alias(&mut self) {
         if let Some(key) = &mut self.key {
             key.alias = None;

@@ -37,6 +37,8 @@ pub mod reads {
 
 pub mod detour;
 
+pub mod key_aliases;
+
 pub mod quotas;
 
 pub mod rights;

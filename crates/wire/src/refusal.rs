@@ -36,6 +36,12 @@ impl fmt::Display for RefusalCause {
 }
 
 impl RouterError {
+    /// Whether the receiver could not decode the request, as when it is of an older release.
+    #[must_use]
+    pub fn is_undecodable(&self) -> bool {
+        matches!(self, Self::Refused(reason) if reason.starts_with("malformed message"))
+    }
+
     /// The router got no signature for a batch, and has not sent it. Another router may get one.
     #[must_use]
     pub fn unsigned(cause: &dyn fmt::Display) -> Self {

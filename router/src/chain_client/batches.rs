@@ -15,7 +15,7 @@ use tributary_wire::node::{NodeReply, NodeRequestOf, Submitted};
 use tributary_wire::router::RouterError;
 use tributary_wire::{BatchOutcomes, Canonical, encode, released};
 
-use super::{BATCH_TIMEOUT_MS, ChainClient, Request};
+use super::{Aliases, BATCH_TIMEOUT_MS, ChainClient, Request};
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 
@@ -30,15 +30,16 @@ impl ChainClient {
     /// # Errors
     /// Any [`RouterError`] except [`RouterError::Malformed`].
     pub async fn submit(&self, batch: Batch) -> Result<BatchOutcomes, RouterError> {
-        self.submit_after(batch, EarlierBatches::default()).await
+        self.submit_after(batch, EarlierBatches::default(), Aliases::Unchanged).await
     }
 
     pub(crate) async fn submit_after(
         &self,
         batch: Batch,
         earlier: EarlierBatches,
+        aliases: Aliases,
     ) -> Result<BatchOutcomes, RouterError> {
-        self.execute(batch.outcome_count(), Outgoing::Own(batch, earlier)).await
+        self.execute(batch.outcome_count(), Outgoing::Own(batch, earlier), aliases).await
     }
 
     /// Sends a batch that a front-end signed, and returns its outcomes.
@@ -46,19 +47,24 @@ impl ChainClient {
     /// # Errors
     /// As [`ChainClient::submit`].
     pub async fn forward(&self, batch: SealedBatch) -> Result<BatchOutcomes, RouterError> {
-        self.execute(batch.outcome_count(), Outgoing::Forwarded(batch)).await
+        self.execute(batch.outcome_count(), Outgoing::Forwarded(batch), Aliases::Unchanged).await
     }
 
     /// `count` is the number of outcomes that the reply must have.
-    async fn execute(&self, count: usize, batch: Outgoing) -> Result<BatchOutcomes, RouterError> {
+    async fn execute(
+        &self,
+        count: usize,
+        batch: Outgoing,
+        aliases: Aliases,
+    ) -> Result<BatchOutcomes, RouterError> {
         let (begin, sent) = (Instant::now(), wall_clock());
         // A chain can change its engine while a batch is under way.
         let (is_proved, result) = tokio::select! {
             biased;
             committee = self.proofs_needed() => {
-                (true, self.submit_proved(batch.in_turn(begin).await?, committee, begin).await)
+                (true, self.submit_proved(batch.in_turn(begin).await?, aliases, committee, begin).await)
             }
-            result = self.submit_to_leader(&batch) => (false, result),
+            result = self.submit_to_leader(&batch, aliases) => (false, result),
         };
         let took = begin.elapsed();
         metric::batch(self.id, count, took);
@@ -73,9 +79,13 @@ impl ChainClient {
         Ok(outcomes)
     }
 
-    async fn submit_to_leader(&self, batch: &Outgoing) -> Result<Submitted, RouterError> {
+    async fn submit_to_leader(
+        &self,
+        batch: &Outgoing,
+        aliases: Aliases,
+    ) -> Result<Submitted, RouterError> {
         let request = match batch {
-            Outgoing::Own(batch, earlier) => Request::Batch(batch, earlier),
+            Outgoing::Own(batch, earlier) => Request::Batch(batch, earlier, aliases),
             // `NodeRequest` would need the decoded batch. The encoded bytes are the same.
             Outgoing::Forwarded(batch) => {
                 Request::Encoded(encode(&NodeRequestOf::Submit(Canonical(BatchRef(batch)))).into())

@@ -15,7 +15,7 @@ use tributary_wire::router::RouterError;
 use tributary_wire::witness::Committee;
 use tributary_wire::{Canonical, decode, encode};
 
-use super::{BATCH_TIMEOUT_MS, BatchRef, ChainClient};
+use super::{Aliases, BATCH_TIMEOUT_MS, BatchRef, ChainClient};
 use crate::metric;
 
 /// What the proved batches of one chain share.
@@ -52,6 +52,7 @@ impl ChainClient {
     pub(super) async fn submit_proved(
         &self,
         batch: Arc<Batch>,
+        aliases: Aliases,
         mut committee: Arc<Committee>,
         begin: Instant,
     ) -> Result<Submitted, RouterError> {
@@ -75,6 +76,9 @@ impl ChainClient {
             let step = submission.poll(view, &mut lock(history), begin.elapsed());
             match step {
                 Step::Send(validator, ask) => {
+                    if aliases == Aliases::Removed && matches!(ask, Ask::Submit(_)) {
+                        self.check_resend().await?;
+                    }
                     if matches!(ask, Ask::Submit(Some(_)))
                         && !std::mem::replace(&mut is_watched, true)
                     {

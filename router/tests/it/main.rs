@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod admission;
+mod key_aliases;
 mod leaders;
 mod lying_nodes;
 mod lying_reads;

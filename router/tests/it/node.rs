@@ -7,10 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tributary_chain::Batch;
-use tributary_ledger::RoutesProof;
+use tributary_ledger::{KeptKey, KeyScope, RoutesProof, RulesView};
 use tributary_transport::{Handler, Identity};
+use tributary_types::codec::decode_exact;
 use tributary_types::{
-    Amount, BlockHeight, ChainId, OutcomeCode, PaymentId, Receipt, Signature, TimeMs,
+    Amount, BlockHeight, ChainId, Encode as _, OutcomeCode, PaymentId, Position, Receipt,
+    Signature, TimeMs,
 };
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query, ReplicaStatus};
@@ -32,6 +34,8 @@ pub enum Fault {
     Hold,
     /// Refuses every item as `moved`, with this version of the route table.
     Moved(u64),
+    /// Gets version 8 of the rules, and answers `Overloaded`.
+    Upgrade,
 }
 
 /// A batch that a node received.
@@ -60,6 +64,12 @@ pub struct ScriptedChain {
     pub faults: VecDeque<Fault>,
     /// The reply to the next query of its engine.
     pub engine_error: Option<NodeError>,
+    pub is_upgraded: bool,
+    /// The hashes of the idempotency keys that it keeps.
+    pub keys: Vec<u128>,
+    /// The replies to the next query of its rules, and of many keys.
+    pub rules_error: Option<NodeError>,
+    pub keys_error: Option<NodeError>,
     /// All received batches, also those that failed.
     pub received: Vec<Received>,
     /// All executed ids, in order.
@@ -152,6 +162,10 @@ impl Node {
             Err(error) | Ok(Some(Fault::Error(error))) => NodeReply::Error(error),
             Ok(None) => self.execute(&received),
             Ok(Some(Fault::Moved(version))) => Self::refuse_as_moved(&received, version),
+            Ok(Some(Fault::Upgrade)) => {
+                self.world.with(chain, |state| state.is_upgraded = true);
+                NodeReply::Error(NodeError::Overloaded { retry_after_ms: 0 })
+            }
             Ok(Some(Fault::ExecuteAndForget)) => {
                 self.execute(&received);
                 NodeReply::Error(NodeError::OutcomeUnknown)
@@ -198,12 +212,25 @@ impl Node {
         })
     }
 
+    fn kept(&self, chain: ChainId, key: &KeyScope) -> Option<KeptKey> {
+        let outcome = ((OutcomeCode::Committed, Position::NONE), TimeMs::new(u64::MAX));
+        let bytes =
+            (((0_u128, 0_u128), (key.institution, crate::setup::id(1))), outcome).to_bytes();
+        self.world
+            .with(chain, |state| state.keys.contains(&key.hash))
+            .then(|| decode_exact(&bytes).unwrap())
+    }
+
     fn query(&self, chain: ChainId, query: &Query) -> NodeReply {
         let (leader, height) = self.world.with(chain, |state| (state.leader, state.height));
         let height = BlockHeight::new(height);
-        if *query == Query::Engine
-            && let Some(error) = self.world.with(chain, |state| state.engine_error.take())
-        {
+        let error = self.world.with(chain, |state| match query {
+            Query::Engine => state.engine_error.take(),
+            Query::Rules => state.rules_error.take(),
+            Query::Keys(_) => state.keys_error.take(),
+            _ => None,
+        });
+        if let Some(error) = error {
             return NodeReply::Error(error);
         }
         let value = match query {
@@ -215,6 +242,18 @@ impl Node {
             }),
             _ if leader != Some(self.validator) => {
                 return NodeReply::Error(NodeError::NotLeader { chain, leader });
+            }
+            Query::Rules => AnswerValue::Rules(RulesView {
+                version: 7 + u64::from(self.world.with(chain, |state| state.is_upgraded)),
+                since: height,
+                limits: None,
+                keys: 0,
+                holds: 0,
+                refunded: 0,
+            }),
+            Query::Key(key) => AnswerValue::Key(self.kept(chain, key)),
+            Query::Keys(keys) => {
+                AnswerValue::Keys(keys.iter().map(|it| self.kept(chain, it)).collect())
             }
             Query::Payment(_) => AnswerValue::Payment(None),
             Query::ProveRoutes => AnswerValue::RoutesProof(self.world.routes().map(Box::new)),

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tributary_chain::terms::Terms;
+use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_chain::{Body, Header};
+use tributary_decisions::router::request_part::RequestPart;
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
 use tributary_routing::routing_account;
@@ -13,6 +14,7 @@ use tributary_types::{
     ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, SlotRange, TimeMs,
 };
 
+use super::Checks;
 use super::outcomes::with_terms;
 use crate::model::ids::is_kept;
 use crate::orders::{Item, Order, OrderNumber, may_pass_later, refuses_terms};
@@ -32,6 +34,8 @@ pub struct Concluded {
     pending: BTreeMap<Hash, Hash>,
     /// Answers in blocks that leave the id unused: replays by a key, and refusals of terms or that may pass.
     undecided: BTreeSet<(Hash, OutcomeCode)>,
+    /// For each content that a router has sent with its alias as the key: the content of that copy.
+    under_alias: BTreeMap<Hash, Hash>,
     times: BTreeMap<ChainId, TimeMs>,
     /// The last answer to each order; no code if the order was never admitted.
     concluded: BTreeMap<OrderNumber, Conclusion>,
@@ -59,6 +63,24 @@ struct Conclusion {
     right_chain: Option<ChainId>,
 }
 
+impl Checks {
+    /// A router has made `sent` of a part with the `ordered` terms.
+    pub fn aliases_removed(&mut self, ordered: &[PaymentTerms], sent: &RequestPart) {
+        for (before, after) in ordered.iter().zip(&sent.terms) {
+            if after
+                .terms
+                .key
+                .is_some_and(|key| Some(key.hash) == before.terms.key.and_then(|it| it.alias))
+            {
+                let subject = Subject::Payment(&sent.payments[after.payment as usize]);
+                let [own, copy] = [before, after].map(|it| content(subject, Some(&it.terms)));
+                self.concluded.under_alias.insert(own, copy);
+                self.tally.count("key: sent under its alias");
+            }
+        }
+    }
+}
+
 impl Concluded {
     pub const fn new(scenario: &Scenario) -> Self {
         Self {
@@ -67,6 +89,7 @@ impl Concluded {
             decided: Decided::new(),
             pending: BTreeMap::new(),
             undecided: BTreeSet::new(),
+            under_alias: BTreeMap::new(),
             times: BTreeMap::new(),
             concluded: BTreeMap::new(),
             deciders: BTreeMap::new(),
@@ -133,9 +156,16 @@ impl Concluded {
 
     fn examine(&self, conclusion: &Conclusion) -> Result<(), String> {
         let Conclusion { chain, id, content, code, has_key, asker, right_chain } = *conclusion;
-        if code.is_some_and(|code| self.undecided.contains(&(content, code))) {
+        let copy = self.under_alias.get(&content).copied();
+        let is_in_a_block =
+            |content| code.is_some_and(|it| self.undecided.contains(&(content, it)));
+        if is_in_a_block(content) || copy.is_some_and(is_in_a_block) {
             return Ok(());
         }
+        // The copy is what executes if the alias expires just after the router has read it.
+        let content = copy
+            .filter(|_| code.is_some_and(is_kept) && !self.decided.contains_key(&content))
+            .unwrap_or(content);
         let Some(decided) = self.decided.get(&content) else {
             let is_kept = code.is_some_and(is_kept);
             return if is_kept {

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use tributary_chain::Batch;
+use tributary_decisions::key_aliases;
 use tributary_decisions::reads::chain_trust::ChainTrust;
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
@@ -42,6 +43,7 @@ pub(super) struct PendingBatch {
     pub proving: Option<Proving>,
     /// What the last attempt named.
     after: Vec<Signature>,
+    lacks_aliases: bool,
     retry_state: RetryState,
     pub attempt: u32,
     /// The open call; zero for none.
@@ -71,11 +73,25 @@ impl Router {
         context: &mut Context,
     ) {
         // Now and then it forgets to, and the leader must refuse the batch.
-        if part.has_key_aliases()
+        let lacks_aliases = part.has_key_aliases()
             && context.archive.version(chain) < RULES_WITH_KEY_ALIASES
-            && !self.last_task.is_multiple_of(ALIASES_KEPT_EVERY)
-        {
-            part.remove_key_aliases();
+            && !self.last_task.is_multiple_of(ALIASES_KEPT_EVERY);
+        if lacks_aliases {
+            let keys = key_aliases::to_read(institution, &part.payments, &part.terms);
+            let is_kept = keys.iter().map(|key| {
+                let ledger = context.checks.ledger(chain)?;
+                (!ledger.is_elsewhere(key.routing_account()))
+                    .then(|| ledger.kept_key(key).is_some())
+            });
+            let Some(is_kept) = is_kept.collect::<Option<Vec<_>>>() else {
+                self.routes.want(self.routes.table().version() + 1);
+                self.ask_routes(context);
+                let error = RouterError::Overloaded { retry_after_ms: 0 };
+                return self.hand_back(origin, Err(error), Ok, context);
+            };
+            let ordered = part.terms.clone();
+            key_aliases::remove(institution, &part.payments, &mut part.terms, &is_kept);
+            context.checks.aliases_removed(&ordered, &part);
         }
         let RequestPart { operations, payments, owner_signatures, terms } = part;
         let empty = Batch::empty(chain, institution);
@@ -92,9 +108,16 @@ impl Router {
         let forgery = liars::clients::remember_and_forge(&signed, context);
         let mut bytes = signed.to_bytes();
         liars::garble(&mut bytes, context);
-        self.begin(origin, chain, bytes, signed, context);
+        self.begin(origin, chain, bytes, signed, lacks_aliases, context);
         if let Some(it) = forgery {
-            self.begin(Origin::Forged(it.lie), it.chain, it.batch.to_bytes(), it.batch, context);
+            self.begin(
+                Origin::Forged(it.lie),
+                it.chain,
+                it.batch.to_bytes(),
+                it.batch,
+                false,
+                context,
+            );
         }
     }
 
@@ -149,6 +172,7 @@ impl Router {
         chain: ChainId,
         bytes: Vec<u8>,
         signed: Batch,
+        lacks_aliases: bool,
         context: &mut Context,
     ) {
         let retry_state = RetryState::new(chain, u64::from(ATTEMPTS_MAX) * ATTEMPT_US / 1_000);
@@ -160,6 +184,7 @@ impl Router {
             signed: Arc::new(signed),
             proving: None,
             after: Vec::new(),
+            lacks_aliases,
             retry_state,
             attempt: 0,
             call: 0,
@@ -185,7 +210,15 @@ impl Router {
         }
     }
 
+    pub(super) fn check_resend(&self, task: u64, context: &Context) -> Result<(), RouterError> {
+        let batch = self.batches.get(&task).filter(|it| it.lacks_aliases);
+        batch.map_or(Ok(()), |it| key_aliases::check_resend(context.archive.version(it.chain)))
+    }
+
     fn send_to_leader(&mut self, task: u64, context: &mut Context) {
+        if let Err(error) = self.check_resend(task, context) {
+            return self.finish(task, Err(error), Ok, context);
+        }
         let Some(mut batch) = self.batches.remove(&task) else { return };
         let validator = self.leaders.get(&batch.chain).copied().unwrap_or(0);
         let open = self.batches.values().filter(|it| {
@@ -233,7 +266,17 @@ impl Router {
         if let Err(error) = &result {
             context.checks.batch_failed(batch.chain, &batch.signed, error);
         }
-        match batch.origin {
+        self.hand_back(batch.origin, result, told, context);
+    }
+
+    fn hand_back(
+        &mut self,
+        origin: Origin,
+        result: Result<Vec<Outcome>, RouterError>,
+        told: fn(Outcome) -> OrderResult,
+        context: &mut Context,
+    ) {
+        match origin {
             Origin::Part { request: task, items } => {
                 let Some(request) = self.requests.get_mut(&task) else { return };
                 match result {

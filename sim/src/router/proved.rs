@@ -38,7 +38,12 @@ impl Router {
             && let Some(batch) = self.batches.get_mut(&task)
         {
             match step {
-                Step::Send(validator, ask) => self.send_ask(task, validator, ask, context),
+                Step::Send(validator, ask) => match (ask, self.check_resend(task, context)) {
+                    (submission::Ask::Submit(_), Err(error)) => {
+                        return self.finish(task, Err(error), Ok, context);
+                    }
+                    _ => self.send_ask(task, validator, ask, context),
+                },
                 Step::WaitUntil(time) => {
                     batch.attempt += 1;
                     let began_us = batch.proving.as_ref().map_or(0, |it| it.began_us);

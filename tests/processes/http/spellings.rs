@@ -1,10 +1,15 @@
 //! `Idempotency-Key: k` and `Idempotency-Key: "k"`, at old and new gateways, across the upgrade.
 
+use tributary_chain::shape::{MoveSlots, ShapeChange};
+use tributary_client::{Amount, ChainId, Key, PaymentDraft, Request, SetRules, Slot};
+use tributary_types::SlotRange;
+
 use super::*;
 use crate::cluster::scratch;
 use crate::versions::{Programs, SECOND};
 
 const AMOUNT: u64 = 100;
+const MOVE_WAIT: std::time::Duration = std::time::Duration::from_secs(120);
 
 /// A gateway of the last release and one of today, on the same cluster.
 struct Gateways {
@@ -54,6 +59,7 @@ fn no_repetition_pays_twice_before_during_or_after_the_upgrade() {
     let gateways = Gateways::start(&released, &cluster);
     gateways.repeat_in_both_directions("old router");
     let by_old = pays(&gateways.old, "\"by old\"");
+    repeats(&gateways.new, "by old", &by_old);
     drop(gateways);
     cluster.stop();
 
@@ -62,7 +68,8 @@ fn no_repetition_pays_twice_before_during_or_after_the_upgrade() {
     let Gateways { old, new } = &gateways;
     gateways.repeat_in_both_directions("old rules");
     let by_new = pays(new, "by new");
-    let both = [pays(new, "both"), pays(new, "\"both\"")];
+    repeats(new, "\"by new\"", &by_new);
+    let both = [pays(new, "both"), pays(old, "\"both\"")];
 
     cluster.run(&["rules", "upgrade"]);
     repeats(new, "by old", &by_old);
@@ -72,6 +79,54 @@ fn no_repetition_pays_twice_before_during_or_after_the_upgrade() {
     gateways.repeat_in_both_directions("new rules");
     repeats(new, "last", &pays(old, "\"last\""));
     new.ann_has(10_000 - (3 * 4 + 5) * AMOUNT);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_by_the_alias_stays_final_when_the_slot_moves_to_older_rules() {
+    let cluster = Cluster::up(&[SMALL, &["--old-rules"]].concat());
+    cluster.open_market();
+    let client = cluster.client().await;
+    let rules =
+        |version| [1, 2, 3].map(|it| SetRules { chain: ChainId::new(it), version, limits: None });
+    client.admin().order_rules(&rules(7)).await.unwrap();
+    for _ in 0..2 {
+        cluster.run(&["chain", "add"]);
+    }
+    client.admin().order_rules(&rules(8)).await.unwrap();
+
+    let ann = client.resolve_user(&"ann".parse().unwrap()).await.unwrap();
+    let shop = client.resolve_merchant(&"shop".parse().unwrap()).await.unwrap();
+    let [first, second] = [("k", "K"), ("K", "k")].map(|(key, alias)| {
+        let draft =
+            PaymentDraft::between(ann, shop, Amount::new(100), client.genesis().assets[0].id);
+        Request::from(draft).with_key(Key::new(key).unwrap().with_alias(alias))
+    });
+    client.send(&first).await.unwrap();
+    // In the second move, both chains have older rules.
+    for chain in [4, 5].map(ChainId::new) {
+        assert!(client.send(&second).await.unwrap().outcome.receipt.replay);
+        let slot = Slot::new(ann.slot_field()).unwrap();
+        let ranges = vec![SlotRange { first: slot, last: slot, chain }];
+        let order = ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second: 1_000 });
+        client.admin().change_shape(order).await.unwrap();
+        let repeat_until_moved = async {
+            loop {
+                let outcome = client.submit(&[&second]).await.remove(0).unwrap();
+                assert!(outcome.receipt.replay, "{outcome:?}");
+                if outcome.chain == chain
+                    && client.admin().shape().await.unwrap().unwrap().value.moves.is_empty()
+                {
+                    break;
+                }
+            }
+        };
+        tokio::time::timeout(MOVE_WAIT, repeat_until_moved).await.unwrap();
+    }
+    assert_eq!(
+        client.admin().rules().await.unwrap().iter().filter(|it| it.value.version == 7).count(),
+        2
+    );
+    cluster.says("account ann", 0, &["balance 99.00 GBP"]);
 }
 
 #[test]

@@ -1,61 +1,69 @@
 //! Requests for a router that cannot decode the alias of a key.
 //!
 //! No message tells a router's version. An old one refuses such a request before it executes
-//! anything, and then gets it again without the aliases. A document is never left out.
-
-use std::sync::atomic::{AtomicU64, Ordering};
+//! anything, and then gets it again as [`key_aliases`] rewrites it. A document is never left out.
 
 use bytes::Bytes;
+use futures_util::future::try_join_all;
+use tokio::time::{Instant, timeout_at};
 use tributary_chain::terms::{self, CallerKey, PaymentTerms, Terms};
-use tributary_transport::{PeerLink, RequestError};
-use tributary_wire::router::RouterRequest;
+use tributary_decisions::key_aliases::{self, SINGLE_READS_MAX};
+use tributary_ledger::KeyScope;
+use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{Canonical, decode, encode};
 
-use crate::pay::id::wall_clock;
+use crate::connect::routers::Attempt;
+use crate::{AskError, Client};
 
-/// How a released router begins the refusal of a request that it cannot decode.
-const UNDECODABLE: &str = "malformed message";
-/// How long a router counts as old after such a refusal, in ms. It may be upgraded at any time.
-const OLD_FOR_MS: u64 = 1_000;
-
-/// What is known of one router's age.
-#[derive(Default)]
-pub(crate) struct RouterAge {
-    /// When it last refused aliases, by the wall clock; 0 if it never has.
-    refused_at_ms: AtomicU64,
-}
-
-impl RouterAge {
-    /// As [`PeerLink::request`].
-    pub(crate) async fn request(
+impl Client {
+    /// The next attempt after a router could not decode this request. `None` if its refusal stands.
+    pub(crate) async fn ask_old_router(
         &self,
-        link: &PeerLink,
-        request: Bytes,
-    ) -> Result<Bytes, RequestError> {
-        let mut plain = self.is_old().then(|| without_key_aliases(&request)).flatten();
-        loop {
-            let reply = link.request(plain.clone().unwrap_or_else(|| request.clone())).await;
-            let is_undecodable =
-                matches!(&reply, Err(RequestError::Refused(why)) if why.starts_with(UNDECODABLE));
-            if is_undecodable && needs_version_8(&request) {
-                let reason = "the router knows no documents, signers, charter or clearing: upgrade the programs first";
-                return Err(RequestError::Refused(reason.to_owned()));
-            }
-            if !is_undecodable || plain.is_some() {
-                return reply;
-            }
-            plain = without_key_aliases(&request);
-            if plain.is_none() {
-                return reply;
-            }
-            self.refused_at_ms.store(wall_clock().get(), Ordering::Relaxed);
+        request: &[u8],
+        deadline: Instant,
+    ) -> Option<Attempt> {
+        let mut request = decode(request).ok()?;
+        if needs_version_8(&request) {
+            let reason = "the router knows no documents, signers, charter or clearing: upgrade the programs first";
+            return Some(Attempt::Reply(RouterReply::Error(RouterError::Refused(
+                reason.to_owned(),
+            ))));
         }
+        let RouterRequest::PayWithTerms { payments, terms, .. } = &mut request else { return None };
+        terms.0.iter().find(|entry| entry.terms.has_key_alias())?;
+        let (sender, mut is_kept) = (self.access().institution()?, Vec::new());
+        for keys in key_aliases::to_read(sender, &payments.0, &terms.0).chunks(SINGLE_READS_MAX) {
+            let reads = try_join_all(keys.iter().map(|key| self.is_key_kept(*key)));
+            match timeout_at(deadline, reads).await {
+                Ok(Ok(answers)) => is_kept.extend(answers),
+                // Release 0.1 knows no keys at all.
+                Ok(Err(AskError::Refused(_))) => return None,
+                Ok(Err(error)) => return Some(Attempt::NotSent(error.to_string())),
+                Err(_) => return Some(Attempt::NotSent("no answer in time".to_owned())),
+            }
+        }
+        key_aliases::remove(sender, &payments.0, &mut terms.0, &is_kept);
+        Some(self.routers().ask(encode(&request).into(), deadline).await)
     }
 
-    /// Whether the router has just refused aliases.
-    pub(crate) fn is_old(&self) -> bool {
-        let refused_at_ms = self.refused_at_ms.load(Ordering::Relaxed);
-        refused_at_ms > 0 && wall_clock().get().abs_diff(refused_at_ms) < OLD_FOR_MS
+    async fn is_key_kept(&self, key: KeyScope) -> Result<bool, AskError> {
+        self.following(|client| async move {
+            let chain = client.chain_of(key.routing_account());
+            match client.read_unless_placed(chain, Query::Key(key)).await?.map(|it| it.value) {
+                Ok(AnswerValue::Key(kept)) => Ok(kept.is_some()),
+                Ok(_) => Err(AskError::OtherAnswer { asked: "a key" }),
+                // No account has this id, so the payment cannot move money.
+                Err(_placed) => Ok(false),
+            }
+        })
+        .await
+    }
+}
+
+impl Attempt {
+    pub(crate) fn is_undecodable(&self) -> bool {
+        matches!(self, Self::Reply(RouterReply::Error(error)) if error.is_undecodable())
     }
 }
 
@@ -68,19 +76,10 @@ pub(crate) fn probe() -> Bytes {
     encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
 }
 
-fn needs_version_8(request: &[u8]) -> bool {
-    match decode(request) {
-        Ok(RouterRequest::PayWithTerms { terms, .. }) => terms::need_version_8(&terms.0),
-        Ok(RouterRequest::Operate(all)) => all.0.iter().any(|it| it.action.info().first_rules >= 8),
+fn needs_version_8(request: &RouterRequest) -> bool {
+    match request {
+        RouterRequest::PayWithTerms { terms, .. } => terms::need_version_8(&terms.0),
+        RouterRequest::Operate(all) => all.0.iter().any(|it| it.action.info().first_rules >= 8),
         _ => false,
     }
-}
-
-/// `None` if the request has no aliases.
-fn without_key_aliases(request: &[u8]) -> Option<Bytes> {
-    let mut request: RouterRequest = decode(request).ok()?;
-    let RouterRequest::PayWithTerms { terms, .. } = &mut request else { return None };
-    terms.0.iter().any(|entry| entry.terms.has_key_alias()).then_some(())?;
-    terms.0.iter_mut().for_each(|entry| entry.terms.remove_key_alias());
-    Some(encode(&request).into())
 }

@@ -18,7 +18,7 @@ use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{RefusalCause, decode, encode, released};
 
 use crate::connect::named_router::{NamedRouter, NamedRouterError};
-use crate::connect::old_router::{self, RouterAge};
+use crate::connect::old_router;
 use crate::connect::settings::ClientConfig;
 use crate::errors::{AskError, ConnectError};
 
@@ -68,7 +68,6 @@ impl KnownRouters {
 struct Router {
     address: String,
     link: PeerLink,
-    age: RouterAge,
     /// Why its host name has no address.
     lookup_failure: Option<watch::Receiver<Option<String>>>,
     /// It ends when this is dropped.
@@ -80,7 +79,6 @@ impl Router {
         Arc::new(Self {
             address: address.to_string(),
             link: endpoint.connect(address, expected.clone()),
-            age: RouterAge::default(),
             lookup_failure: None,
             _lookup: JoinSet::new(),
         })
@@ -91,8 +89,8 @@ impl Router {
         let link = endpoint.connect(([0; 4], 0).into(), expected.clone());
         let (mut lookup, (failure, failed)) = (JoinSet::new(), watch::channel(None));
         lookup.spawn(named.clone().follow(link.clone(), failure));
-        let (address, age) = (named.to_string(), RouterAge::default());
-        Arc::new(Self { address, link, age, lookup_failure: Some(failed), _lookup: lookup })
+        let address = named.to_string();
+        Arc::new(Self { address, link, lookup_failure: Some(failed), _lookup: lookup })
     }
 
     /// Why there is no connection, if more is known than that.
@@ -183,7 +181,7 @@ impl Routers {
         Box::pin(async move {
             let (used, router) = self.in_use();
             let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
-            let reply = timeout_at(limit, router.age.request(&router.link, request)).await;
+            let reply = timeout_at(limit, router.link.request(request)).await;
             let attempt = match reply {
                 Ok(Ok(bytes)) => match decode(&bytes) {
                     Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
@@ -210,10 +208,8 @@ impl Routers {
 
     /// Whether the router in use is known to be from before version 8 of the rules.
     pub(crate) async fn is_old(&self, deadline: Instant) -> bool {
-        let (_, router) = self.in_use();
         // Every router refuses the probe. Only the way in which it does so counts.
-        drop(self.ask(old_router::probe(), deadline).await);
-        router.age.is_old()
+        self.ask(old_router::probe(), deadline).await.is_undecodable()
     }
 
     /// Repeats a request until a router answers it. Only for requests that change nothing. The one

@@ -50,8 +50,8 @@ impl Key {
     /// The same key, which the chain also finds if it was first used as this other text. The
     /// gateway so makes one key of `k` and `"k"`.
     ///
-    /// It needs version 8 of the rules and a router that knows it. Without them the alias is left
-    /// out, and the two texts are two keys.
+    /// That is atomic only with version 8 of the rules and a router that knows it. Without them
+    /// the alias is read first, so requests that are in flight with both texts can both pay.
     #[must_use]
     pub fn with_alias(self, text: &str) -> Self {
         Self(self.0.with_alias(text))

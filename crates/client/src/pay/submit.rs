@@ -155,7 +155,12 @@ impl Client {
             if round.is_empty() || Instant::now() >= deadline {
                 return finish(items);
             }
-            let attempt = self.routers().ask(request(&round), deadline).await;
+            let mut attempt = self.routers().ask(request(&round), deadline).await;
+            if attempt.is_undecodable() {
+                attempt = Box::pin(self.ask_old_router(&request(&round), deadline))
+                    .await
+                    .unwrap_or(attempt);
+            }
             unsigned = match &attempt {
                 Attempt::Reply(it) if has_error(it, RouterError::is_unsigned) => unsigned + 1,
                 Attempt::NotSent(_) => unsigned,

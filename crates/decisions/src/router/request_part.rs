@@ -65,7 +65,7 @@ impl RequestPart {
         self.terms.iter().any(|entry| entry.terms.has_key_alias())
     }
 
-    /// For a chain with older rules, whose leader would refuse the batch.
+    /// Only for a chain that keeps no keys. Others need [`crate::key_aliases::remove`].
     pub fn remove_key_aliases(&mut self) {
         self.terms.iter_mut().for_each(|entry| entry.terms.remove_key_alias());
     }
