@@ -82,13 +82,13 @@ impl Database {
         row.as_ref().map(read_order).transpose()
     }
 
-    /// Whether a return of this transfer is paid or pending, and has this hexadecimal hash in its `content`.
-    pub async fn has_iso_return(&self, uetr: &str, essence: &str) -> Result<bool> {
+    /// The paid or pending returns with this UETR, to any bank, that have this hexadecimal hash in their `content`.
+    pub async fn iso_returns(&self, uetr: &str, essence: &str) -> Result<Vec<OrderRow>> {
         // A return's id goes on with a slash and a hash, so it is in this range even if the collation skips slashes.
         let (end, pattern) = (format!("{uetr}z"), format!("%{essence}%"));
-        let query = "SELECT id FROM iso_orders \
-                     WHERE id > ? AND id < ? AND rejection IS NULL AND content LIKE ? LIMIT 1";
-        Ok(self.row(sql!(query, uetr, end.as_str(), pattern.as_str())).await?.is_some())
+        let wanted = "WHERE id > ? AND id < ? AND rejection IS NULL AND content LIKE ?";
+        let wanted = sql!(wanted, uetr, end.as_str(), pattern.as_str());
+        self.rows(Sql::new(ORDERS).and(wanted)).await?.iter().map(read_order).collect()
     }
 
     /// The longest overdue first.

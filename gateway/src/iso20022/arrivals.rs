@@ -10,6 +10,7 @@ use tributary_client::{
 use tributary_database::iso20022::InboxRow;
 use tributary_reports::iso20022::{Document, Kind, Order, OrderDetails, Uetr};
 use tributary_reports::payees::is_called;
+use tributary_routing::routing_account;
 
 use super::orders::StoredOrder;
 use super::{AGE_MS_MAX, Notice, NoticedPayment, hash_of, institution_of};
@@ -106,8 +107,8 @@ async fn check_payment(
     if id.time() < wall_clock().minus_ms(AGE_MS_MAX) {
         return Err(wrong("the payment is so old that its message may have arrived before"));
     }
-    // The payer's chain has the link and the fingerprint. A merchant pays on its customer's.
-    let found = client.payment_at(if payer.is_user() { payer } else { payee }, id).await?;
+    // The chain that has executed it has the link and the fingerprint.
+    let found = client.payment_at(routing_account(payer, payee), id).await?;
     let unpaid = || Code::NotSeen.because("the ledger shows no such committed payment");
     let (payment, at) = found.filter(|it| it.1.receipt.code.is_committed()).ok_or_else(unpaid)?;
     let asset = client.find_asset(order.amount.currency).await?.filter(|it| it.id == payment.asset);

@@ -8,6 +8,7 @@
 use tributary_client::{Client, Payment};
 use tributary_database::iso20022::OrderRow;
 use tributary_reports::iso20022::{Order, OrderDetails, Rejection};
+use tributary_routing::routing_account;
 
 use super::hash_of;
 use super::orders::{Plan, StoredOrder, key_of};
@@ -73,7 +74,7 @@ impl Candidates {
         mut self,
         api: &Api,
         order: &Order,
-        new: &OrderRow,
+        new: &StoredOrder,
     ) -> Result<Option<StoredOrder>, Problem> {
         // Each round uses up one id, for this order or for one that got there first.
         while let Some(place) = self.next() {
@@ -82,9 +83,13 @@ impl Candidates {
             // Release 0.3 refused a further return without storing it, and the bank may have resent it with a `RtrId`.
             if !has_rival && place > 0 && matches!(used, Use::Free) {
                 let uetr = order.original.uetr.to_string();
-                has_rival = api.database.has_iso_return(&uetr, &essence_of(order)).await?;
+                // Another bank can have used the same UETR.
+                let peer = |it: &StoredOrder| it.content.plan.map(|plan| plan.peer);
+                for row in api.database.iso_returns(&uetr, &new.content.essence).await? {
+                    has_rival |= peer(&StoredOrder::of(row)?) == peer(new);
+                }
             }
-            let mut row = OrderRow { id: id.clone(), ..new.clone() };
+            let mut row = OrderRow { id: id.clone(), ..new.row.clone() };
             if has_rival {
                 row.rejection = Some(duplicate(order).to_json());
             }
@@ -153,9 +158,7 @@ async fn series_in_ledger(
         let used = match (kept, content.plan) {
             (None, _) => Use::Free,
             (Some(kept), Some(Plan { amount, .. })) if !kept.code.is_refused() => {
-                // A merchant pays on its customer's chain.
-                let found =
-                    client.payment_at(if payer.is_user() { payer } else { payee }, kept.id).await?;
+                let found = client.payment_at(routing_account(payer, payee), kept.id).await?;
                 let unread = || {
                     Code::Unavailable.because("an earlier return of the transfer cannot be read")
                 };

@@ -45,17 +45,17 @@ pub async fn take(
     };
     let mut checked = Vec::with_capacity(orders.len());
     for (order, conditions) in orders.iter().zip(&conditions) {
-        let (row, ids) = check(caller, settings, order, conditions).await?;
+        let (new, ids) = check(caller, settings, order, conditions).await?;
         // A copy or a faulty message binds nothing, so the right one can follow. A retry still gets its answer.
         if let Some(fault) = fault.as_ref().filter(|_| ids.is_new()) {
             return Err(fault.clone().into());
         }
-        checked.push((row, ids));
+        checked.push((new, ids));
     }
     let (mut bound, mut seen) = (Vec::with_capacity(orders.len()), BTreeSet::new());
-    for (order, (row, ids)) in orders.iter().zip(checked) {
+    for (order, (new, ids)) in orders.iter().zip(checked) {
         // Two transactions of one message are not retries of each other.
-        bound.push(ids.bind(api, order, &row).await?.filter(|it| seen.insert(it.row.id.clone())));
+        bound.push(ids.bind(api, order, &new).await?.filter(|it| seen.insert(it.row.id.clone())));
     }
     let mut statuses = Vec::with_capacity(orders.len());
     for (order, stored) in orders.into_iter().zip(bound) {
@@ -68,13 +68,13 @@ pub async fn take(
     Ok(statuses)
 }
 
-/// Returns the row that the order gets if it is new, and the ids that it can have.
+/// Returns the order as it is stored if it is new, and the ids that it can have.
 async fn check(
     caller: &Caller,
     settings: &Iso20022Settings,
     order: &Order,
     conditions: &Conditions,
-) -> Result<(OrderRow, Candidates), Problem> {
+) -> Result<(StoredOrder, Candidates), Problem> {
     let (Original { uetr, instruction_id, .. }, now) = (&order.original, wall_clock());
     check_age(order, order.created, now)?;
     let (id, parties) = match &order.details {
@@ -95,9 +95,15 @@ async fn check(
         Err(rejection) => (None, Some(rejection), None),
     };
     let account = plan.map(|it| it.account);
-    let deadline = conditions.deadline(now.plus_ms(settings.timeout_ms()));
-    let content =
-        Content { essence: essence_of(order), original: order.original.clone(), deadline, plan };
+    let timeout = now.plus_ms(settings.timeout_ms());
+    let window_ms = caller.api.client.genesis().parameters.id_window_back_ms;
+    let content = Content {
+        essence: essence_of(order),
+        original: order.original.clone(),
+        deadline: conditions.last_id_time(timeout, window_ms),
+        submit_until: Some(conditions.deadline(timeout)),
+        plan,
+    };
     let row = OrderRow {
         id,
         received: now,
@@ -114,7 +120,7 @@ async fn check(
     if let Some(first) = ids.retried() {
         check_age(order, first.row.received, now)?;
     }
-    Ok((new.row, ids))
+    Ok((new, ids))
 }
 
 /// This is no rejection: the order may have been paid when it was young.

@@ -11,8 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use tributary_client::messages::{ApprovalQuestion, NotApproved, PayeeCheck, PayeeQuestion};
 use tributary_client::{
     AccountId, Amount, AssetId, Client, DocumentFingerprint, InstitutionId, Key, LookupError,
-    PayError, PaymentDraft, PaymentId, Refundable, Request, TimeMs, Verdict, new_payment_id,
-    wall_clock,
+    PayError, PaymentDraft, PaymentId, Refundable, Request, TimeMs, Verdict, wall_clock,
 };
 use tributary_database::Error;
 use tributary_database::iso20022::OrderRow;
@@ -20,6 +19,7 @@ use tributary_reports::iso20022::{
     Document, OrderDetails, Original, Rejection, Status, TransferParties,
 };
 use tributary_reports::payees::is_called;
+use tributary_routing::routing_account;
 
 use super::{KEPT_MS, Notice, NoticedPayment, notify, probe};
 use crate::accounts::currency;
@@ -39,8 +39,10 @@ pub struct Content {
     /// A hash of the accounts and the amount.
     pub essence: String,
     pub original: Original,
-    /// No payment of this order has a later id.
+    /// No payment of this order has a later id. It can be before the order's arrival, so that every id expires in time.
     pub deadline: TimeMs,
+    /// No attempt starts after this time. Release 0.3 does not know it, and stops at `deadline`.
+    pub submit_until: Option<TimeMs>,
     /// `None` if it was rejected on arrival.
     pub plan: Option<Plan>,
 }
@@ -126,7 +128,7 @@ impl StoredOrder {
             Err(problem) if problem.is(Code::WrongState) => problem,
             other => return other,
         };
-        if self.has_lost_message(client, id, if payer.is_user() { payer } else { payee }).await? {
+        if self.has_lost_message(client, id, routing_account(payer, payee)).await? {
             tracing::warn!("a restore of the database has lost the message of payment {id}");
             return Ok(());
         }
@@ -210,10 +212,10 @@ impl StoredOrder {
             let damaged = || Error::Damaged(format!("the order {} has no decision", self.row.id));
             return Ok(Status::Rejected(rejection.ok_or_else(damaged)?));
         };
-        let id = new_payment_id();
-        if id.time() > self.content.deadline {
+        if self.has_timed_out() {
             return self.give_up(client, plan, payee).await;
         }
+        let id = PaymentId::new(wall_clock().min(self.content.deadline), rand::random());
         let request = self.request(client, plan, payee).await?.with_id(id);
         match client.send(request).await {
             Ok(done) => Ok(Status::Paid(done.id)),
@@ -242,7 +244,7 @@ impl StoredOrder {
         plan: Plan,
     ) -> Result<Result<AccountId, Rejection>, Problem> {
         let rejected = |code, reason| Ok(Err(Rejection::new(code, reason)));
-        if wall_clock() > self.content.deadline {
+        if self.has_timed_out() {
             return rejected("AB05", "the creditor's bank has not answered in time");
         }
         let Some(parties) = self.parties()? else {
@@ -341,6 +343,10 @@ impl StoredOrder {
             Some(OrderDetails::Transfer(parties)) => Some(parties),
             _ => None,
         })
+    }
+
+    fn has_timed_out(&self) -> bool {
+        wall_clock() > self.content.submit_until.unwrap_or(self.content.deadline)
     }
 
     fn key(&self) -> Key {

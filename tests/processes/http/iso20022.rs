@@ -150,6 +150,7 @@ fn a_transfer_is_checked_paid_once_recalled_and_returned() {
     a_liar_gets_nothing_into_the_inbox(&alpha, &bravo, &arrived);
 
     recalls_and_returns_reach_the_other_bank(&alpha, &bravo, id);
+    one_uetr_of_two_banks_is_returned_to_each(&alpha, &bravo);
 
     assert_eq!(alpha.api.send("DELETE", "/v1/customers/ann/payment-texts", &[], "").status, 204);
     assert_eq!(alpha.status_of(&order), "ACSC");
@@ -166,6 +167,10 @@ fn a_transfer_is_checked_paid_once_recalled_and_returned() {
 /// `id` is the payment of the first transfer.
 fn recalls_and_returns_reach_the_other_bank(alpha: &Bank, bravo: &Bank, id: &str) {
     assert_eq!(all(&alpha.answer_to(&recall(99)), "Conf"), ["RJCR"]);
+    let group = "<OrgnlGrpInfAndCxl><GrpCxl>true</GrpCxl></OrgnlGrpInfAndCxl><TxInf>";
+    alpha
+        .post_xml(&recall(1).replace("<TxInf>", group), "wait=60")
+        .has_problem(400, "invalid_request");
     assert_eq!(all(&alpha.answer_to(&recall(1)), "Conf"), ["PDCR"]);
     bravo.take("camt.056", 1);
     assert_eq!(bravo.post_xml(valid(&answer(1)), "wait=60").status, 204);
@@ -199,6 +204,25 @@ fn recalls_and_returns_reach_the_other_bank(alpha: &Bank, bravo: &Bank, id: &str
     assert_eq!(bravo.status_of(&give_back(2, "a", "1")), "ACSC");
     alpha.take("pacs.004", 2);
     alpha.has("ann", 8_400);
+}
+
+fn one_uetr_of_two_banks_is_returned_to_each(alpha: &Bank, bravo: &Bank) {
+    bravo.open("customers", "eve", None, 300);
+    let order = transfers(&[Transfer { debtor: "eve", ..to_bob(4, "3") }]);
+    for (bank, name) in [(alpha, "alpha"), (bravo, "bravo")] {
+        let member = |name| format!("<ClrSysMmbId><MmbId>{name}</MmbId></ClrSysMmbId>");
+        let order =
+            order.replace("alpha", name).replace("<BICFI>BRAVGB2LXXX</BICFI>", &member("bravo"));
+        assert_eq!(bank.status_of(&order), "ACSC");
+        bravo.take("pacs.008", 4);
+        let agent =
+            format!("<InstdAgt><FinInstnId>{}</FinInstnId></InstdAgt></GrpHdr>", member(name));
+        for amount in ["1", "2"] {
+            let back = give_back(4, "", amount).replace("<RtrId></RtrId>", "");
+            assert_eq!(bravo.status_of(&back.replace("</GrpHdr>", &agent)), "ACSC", "{name}");
+        }
+    }
+    bravo.has("eve", 300);
 }
 
 fn each_mistake_is_rejected_for_good(alpha: &Bank, bravo: &Bank) {

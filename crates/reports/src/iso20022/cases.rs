@@ -38,6 +38,10 @@ impl Document {
         };
         let transaction = self.message.get(transaction)?.clone();
         match self.kind {
+            Kind::Recall if self.message.is_set("Undrlyg/OrgnlGrpInfAndCxl/GrpCxl")? => {
+                let rule = "GrpCxl is not supported: recall each transfer in its own camt.056";
+                return Err(Invalid(rule.to_owned()));
+            }
             Kind::Recall => {
                 transaction.optional("CxlId", ID_MAX)?;
                 swapped_parties(&self.message)?;

@@ -41,7 +41,7 @@ impl Document {
                 "CpyDplct marks it as a copy, which orders no payment: send the original",
             );
         }
-        if header.find("GrpRtr")?.is_some_and(|it| !matches!(it.text.trim_ascii(), "false" | "0")) {
+        if header.is_set("GrpRtr")? {
             return refused(
                 "GrpRtr is not supported: leave it out, and list each return as a TxInf",
             );
@@ -51,6 +51,7 @@ impl Document {
                 "Authstn asks for a further approval: send the message once it is approved",
             );
         }
+        check_settlement(header)?;
         check_totals(header, orders)?;
         let name = self.transaction_name();
         let read = |(number, transaction)| {
@@ -79,6 +80,11 @@ impl Conditions {
     /// The time after which the payment must not be submitted. It is `timeout` at the latest.
     pub fn deadline(&self, timeout: TimeMs) -> TimeMs {
         self.ends.iter().map(|it| it.time).fold(timeout, Ord::min)
+    }
+
+    /// The latest time in a payment's id, if the ledger accepts an id for `window_ms`. It is `timeout` at the latest.
+    pub fn last_id_time(&self, timeout: TimeMs, window_ms: u64) -> TimeMs {
+        self.ends.iter().map(|it| it.time.minus_ms(window_ms + 1)).fold(timeout, Ord::min)
     }
 
     fn read(envelope: &Element, header: &Element, transaction: &Element) -> Result<Self, Invalid> {
@@ -124,6 +130,20 @@ impl Bound {
     fn new(moment: OffsetDateTime, field: &'static str) -> Self {
         let seconds = u64::try_from(moment.unix_timestamp()).unwrap_or(0);
         Self { time: TimeMs::new(seconds * 1_000 + u64::from(moment.millisecond())), field }
+    }
+}
+
+/// A cover payment, a reimbursement agent or a correspondent account would move the money a second time.
+fn check_settlement(header: &Element) -> Result<(), Invalid> {
+    let is_outside = |it: &&Element| match it.name.as_str() {
+        "SttlmMtd" => !matches!(it.text.trim_ascii(), "CLRG" | "INDA" | "INGA"),
+        name => name != "ClrSys",
+    };
+    match header.all("SttlmInf").flat_map(|it| &it.children).find(is_outside) {
+        Some(Element { name, .. }) => Err(Invalid(format!(
+            "{name} asks for settlement outside the ledger: to pay here, give SttlmInf only the SttlmMtd CLRG"
+        ))),
+        None => Ok(()),
     }
 }
 
@@ -192,6 +212,12 @@ mod tests {
             ("GrpHdr/GrpRtr", "false", "paid"),
             ("GrpHdr/GrpRtr", "true", "GrpRtr"),
             ("GrpHdr/Authstn/Cd", "ILEV", "approval"),
+            ("GrpHdr/SttlmInf/SttlmMtd", "INDA", "paid"),
+            ("GrpHdr/SttlmInf/SttlmMtd", "COVE", "SttlmMtd asks"),
+            ("GrpHdr/SttlmInf/ClrSys/Cd", "FDN", "paid"),
+            ("GrpHdr/SttlmInf/SttlmAcct/Id/Othr/Id", "1", "SttlmAcct asks"),
+            ("GrpHdr/SttlmInf/InstdRmbrsmntAgt/FinInstnId/Nm", "Z", "InstdRmbrsmntAgt asks"),
+            ("TxInf/OrgnlTxRef/SttlmInf/SttlmMtd", "COVE", "paid"),
             ("AppHdr/CpyDplct", "COPY", "a copy"),
             ("AppHdr/CpyDplct", "DUPL", "a copy"),
             ("AppHdr/Rltd/CpyDplct", "COPY", "paid"),

@@ -77,6 +77,11 @@ impl Element {
         self.find(path)?.ok_or_else(|| self.lacks(path))
     }
 
+    /// Whether an indicator is present and not false.
+    pub(super) fn is_set(&self, path: &str) -> Result<bool, Invalid> {
+        Ok(self.find(path)?.is_some_and(|it| !matches!(it.text.trim_ascii(), "false" | "0")))
+    }
+
     pub(super) fn optional(
         &self,
         path: &str,

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::json;
-use tributary_client::wall_clock;
+use tributary_client::{SigningKey, wall_clock};
 use tributary_database::Database;
 use tributary_reports::times::{DAY_MS, iso};
 
@@ -19,7 +19,7 @@ pub fn no_version_pays_twice(cluster: &Cluster) {
     let Some(released) = Programs::released(THIRD, scratch.path()) else { return };
     let (alpha, bravo) =
         (Bank::start(cluster, "alpha", ALPHA), Bank::start(cluster, "bravo", BRAVO));
-    alpha.open("customers", "dan", None, 10_400);
+    alpha.open("customers", "dan", None, 10_700);
     bravo.open("customers", "cat", Some("Roberta Miller"), 0);
     assert_eq!(alpha.status_of(&transfers(&[to_cat(30, "100")])), "ACSC");
     bravo.take("pacs.008", 30);
@@ -62,12 +62,29 @@ fn conditions_stop_only_new_orders(old: &Bank, new: &Bank) {
     let miscounted = |number| order(number).replace("</NbOfTxs>", "</NbOfTxs><CtrlSum>9</CtrlSum>");
     let copied =
         |number| format!("<e><AppHdr><CpyDplct>COPY</CpyDplct></AppHdr>{}</e>", order(number));
-    for xml in [early(31), miscounted(32), copied(33)] {
-        let replies = [old, new].map(|it| it.post_xml(&xml, "wait=60").text);
+    let covered = |number| order(number).replace("CLRG", "COVE");
+    let urgent = |number, left_ms| {
+        let (xml, end) = (order(number), iso(wall_clock().plus_ms(left_ms)));
+        let time = format!("<SttlmTmReq><RjctTm>{}</RjctTm></SttlmTmReq><ChrgBr>", &end[11..]);
+        // The time belongs to the day of `CreDtTm`, and the test can run at midnight.
+        xml.replace(all(&xml, "CreDtTm")[0], &end).replace("<ChrgBr>", &time)
+    };
+    let pays_once = |banks: [&Bank; 2], xml: &str| {
+        let replies = banks.map(|it| it.post_xml(xml, "wait=60").text);
         assert_eq!(all(&replies[1], "ClrSysRef"), [all(&replies[0], "ClrSysRef")[0]]);
+    };
+    for xml in [early(31), miscounted(32), copied(33), covered(36), urgent(37, 120_000)] {
+        pays_once([old, new], &xml);
     }
+    pays_once([new, old], &urgent(38, 120_000));
+    // The owner does not sign, so the ledger accepts no attempt. `AB06` proves that all their ids have expired.
+    let fay =
+        json!({"name": "fay", "currency": "GBP", "owner": SigningKey::from_seed([1; 32]).public()});
+    new.api.post("/v1/customers", "", &fay).is(201, &json!({}));
+    let unsigned = urgent(39, 8_000).replace(">dan<", ">fay<");
+    wait_until("its ids expire at RjctTm", WAIT, || new.status_of(&unsigned) == "RJCT AB06");
     assert_eq!([new, old].map(|it| it.status_of(&early(34))), ["RJCT DT01"; 2]);
-    for xml in [miscounted(35), copied(35)] {
+    for xml in [miscounted(35), copied(35), covered(35)] {
         new.post_xml(&xml, "wait=60").has_problem(400, "invalid_request");
     }
     assert_eq!(new.status_of(&transfers(&[to_cat(35, "1"); 2])), "ACSC RJCT AM05");
