@@ -277,6 +277,10 @@ impl Client {
                 };
                 sum = sum.saturating_add(amount.get());
             }
+            // All refunds are found, so a retry need not wait for a chain that is down.
+            if !first.code.is_refused() && sum >= paid.amount.get() - first.amount.get() {
+                return Ok((sum, true));
+            }
         }
         Ok((sum, is_complete))
     }
