@@ -76,6 +76,9 @@ pub async fn erase(client: &Client, root: &Path, found: &Found) -> Result<()> {
     }
     book(client, root)?.erase(found.id).await?;
     tell(&format!("The texts of {} are erased.", found.id));
+    if found.id.class() != AccountClass::User {
+        tell("Its payments keep theirs. Erase those with `tributary payments erase --merchant`.");
+    }
     Ok(())
 }
 

@@ -183,7 +183,8 @@ impl Client {
         if kept.is_some_and(|kept| kept.position.is_none())
             && let Some(first) = self.status_with_terms(request).await?.verdict.outcome()
         {
-            return Ok((id, Ok(replay(first))));
+            let receipt = Receipt::repeating(first.receipt.code, first.position);
+            return Ok((id, Ok(Outcome { receipt, ..replay(first) })));
         }
         Ok((id, last))
     }
