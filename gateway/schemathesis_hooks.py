@@ -1,4 +1,4 @@
-"""Hooks for schemathesis on the demo cluster: see docs/TESTING.md.
+"""Hooks for schemathesis on the demo cluster: see docs/internals/testing.md.
 
 Random names find no account, so every second request gets real ones and reaches the ledger. The
 address of a webhook is always that of a receiver in this process.

@@ -93,7 +93,7 @@ pub fn check_local(root: &Path, action: LocalAction) -> Result<()> {
     )
 }
 
-/// In the package; in the sources it is deploy/README.md.
+/// In the package; in the sources it is docs/operate/deploy.md.
 const GUIDE: &str = "/usr/share/doc/tributary/README.md";
 
 /// The systemd units of the processes that have a configuration here.

@@ -436,14 +436,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot confirm what the validators of chain {{ $labels.chain }} have signed."
-          description: "Keep its file alarms/chain-N.json, and follow docs/OBSERVER.md."
+          description: "Keep its file alarms/chain-N.json, and follow docs/operate/observer.md."
       - alert: TributaryMemberAlarm
         expr: >-
           tributary_member_alarms > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has movements that differ from proved balances."
-          description: "Its log names the accounts. Follow docs/OBSERVER.md."
+          description: "Its log names the accounts. Follow docs/operate/observer.md."
       - alert: TributaryObserverBehind
         expr: >-
           tributary_observer_behind_seconds > 60

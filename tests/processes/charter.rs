@@ -91,7 +91,7 @@ fn run_examples(cluster: &Cluster, page: &str, headings: &[&str], options: &str)
 #[test]
 fn the_example_of_the_page_works_and_each_class_needs_its_members() {
     let cluster = Cluster::in_directory(scratch());
-    run_example(&cluster, ("docs/CONSORTIUM.md", "## Try it"), "");
+    run_example(&cluster, ("docs/consortium/governance.md", "## Try it"), "");
 
     let [alpha, bravo, charlie] = Member::all(&cluster);
     let earlier = alpha.id_of("propose -- assets add SEK");

@@ -1,4 +1,4 @@
-//! The commands of deploy/README.md and docs/GROWTH.md work as written, and the example
+//! The commands of docs/operate/deploy.md and docs/operate/add-shards.md work as written, and the example
 //! configuration is one that the programs take.
 
 mod bft;
@@ -48,7 +48,7 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     let site = Site::new();
     let mut old = FOUNDERS.map(|name| site.machine(name));
     let mut said = String::new();
-    for (line, comment) in commands("deploy/README.md", "## Set up") {
+    for (line, comment) in commands("docs/operate/deploy.md", "## Set up") {
         let place = comment.strip_prefix("on ").expect("a machine");
         for machine in old.iter_mut().filter(|it| place == "each" || place == it.name) {
             said = if line.starts_with("sudo apt ") { said } else { machine.says(&line, 0, "") };
@@ -110,7 +110,7 @@ fn renew(machines: &mut [Machine<'_>; 3]) {
             .map(|stem| fs::read(machine.etc().join(format!("{stem}.key.pem"))).expect("a key"))
     };
     let before = keys(&machines[1]);
-    for (line, comment) in commands("deploy/README.md", "## Renew certificates") {
+    for (line, comment) in commands("docs/operate/deploy.md", "## Renew certificates") {
         for machine in
             machines.iter_mut().filter(|it| comment == "on each" || comment.ends_with(it.name))
         {
@@ -126,7 +126,7 @@ fn adopt_a_charter<'a: 'b, 'b>(
     [alpha, others @ ..]: &mut [Machine<'a>; 3],
     further: impl Iterator<Item = &'b mut Machine<'a>>,
 ) {
-    let lines = commands("docs/CONSORTIUM.md", "## Adopt a charter");
+    let lines = commands("docs/consortium/governance.md", "## Adopt a charter");
     let [init, adopt, approve, anchor, show] = &lines[..] else {
         panic!("five commands: {lines:?}")
     };
@@ -149,7 +149,7 @@ fn adopt_a_charter<'a: 'b, 'b>(
 
 /// Afterwards each machine leads its share.
 fn upgrade(machines: &mut [Machine<'_>; 3]) {
-    let lines = commands("deploy/README.md", "## Upgrade\n");
+    let lines = commands("docs/operate/deploy.md", "## Upgrade\n");
     for machine in machines.iter_mut() {
         for (line, _) in lines.iter().filter(|(line, _)| !line.starts_with("sudo apt ")) {
             if line.starts_with("sudo systemctl restart ") {
@@ -188,7 +188,7 @@ fn upgrade(machines: &mut [Machine<'_>; 3]) {
 }
 
 fn add_chain<'a>(old: &mut [Machine<'a>], new: &mut [Machine<'a>]) {
-    let lines = commands("docs/GROWTH.md", "## A new chain on other machines");
+    let lines = commands("docs/operate/add-shards.md", "## A new chain on other machines");
     let [init, add, admit, join, check] = &lines[..] else { panic!("five commands: {lines:?}") };
     let key = |machine: &mut Machine<'_>| {
         let said = machine.says(&init.0.replace("delta", machine.name), 0, "");

@@ -56,7 +56,7 @@ fn the_example_of_the_page_moves_all_three_kinds_of_keys() {
         return;
     }
     let cluster = Cluster::in_directory(scratch());
-    let blocks = code_blocks("docs/HARDWARE-KEYS.md", "## Try it");
+    let blocks = code_blocks("docs/operate/keys-and-certificates.md", "## Try it");
     let (commands, outputs): (Vec<_>, Vec<_>) =
         examples(blocks.iter().map(String::as_str)).into_iter().unzip();
     let (program, commands) = (program(), commands.join("\n"));

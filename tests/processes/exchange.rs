@@ -141,10 +141,10 @@ fn follow(page: &str) -> usize {
 
 #[test]
 fn the_manual_prints_what_it_shows() {
-    assert_eq!(follow("EXCHANGE.md"), 3);
+    assert_eq!(follow("integrate/fx.md"), 3);
 }
 
 #[test]
 fn the_tutorial_prints_what_it_shows() {
-    assert_eq!(follow("REMITTANCE.md"), 11);
+    assert_eq!(follow("integrate/remittance.md"), 11);
 }

@@ -276,7 +276,7 @@ fn check_warehouse(cluster: &Cluster, market: &Market) {
          ann,far,4.00,GBP,4.60,EUR,1,committed ann,frozen,8.00,GBP,9.90,USD,2,returned \
          shop,ann,5.75,EUR,4.90,GBP,1,committed"
     );
-    let manual = code_blocks("docs/WAREHOUSE.md", "## Exchanges").remove(0);
+    let manual = code_blocks("docs/accounting/sql.md", "## Exchanges").remove(0);
     assert_eq!(
         rows(manual.strip_prefix("sql").expect("a query")),
         "EUR,GBP,1,5.75,4.90,0.8522 GBP,EUR,3,16.00,18.40,1.15"

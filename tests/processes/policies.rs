@@ -1,4 +1,4 @@
-//! The examples of docs/POLICIES.md and docs/ORDERS.md, racing payments, and accounts that move under limits and
+//! The examples of docs/compliance/policies.md and docs/compliance/legal-orders.md, racing payments, and accounts that move under limits and
 //! orders.
 
 use std::time::Duration;
@@ -86,8 +86,8 @@ pub fn file(cluster: &Cluster, name: &str, content: &str) -> String {
 fn the_pages_work_and_the_warehouse_verifies_with_fees_and_seizures() {
     wait_if_midnight_is_near();
     let cluster = Cluster::in_directory(scratch());
-    follow(&cluster, "POLICIES.md");
-    follow(&cluster, "ORDERS.md");
+    follow(&cluster, "compliance/policies.md");
+    follow(&cluster, "compliance/legal-orders.md");
     wait_for_added_legs(&cluster, (1, 2));
     cluster.says("warehouse verify", 0, &[]);
     cluster.says("books", 0, &[]);

@@ -12,7 +12,7 @@ use crate::data::code_blocks;
 /// Page and heading of each section, in the order in which a reader meets them.
 const SECTIONS: [(&str, &str); 3] = [
     ("README.md", "## First payments"),
-    ("docs/HTTP-API.md", "# "),
+    ("docs/integrate/http-api.md", "# "),
     ("README.md", "## Add a chain"),
 ];
 

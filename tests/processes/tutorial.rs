@@ -1,4 +1,4 @@
-//! The commands of docs/TUTORIAL.md work in their order, and print what the page shows.
+//! The commands of docs/tutorial.md work in their order, and print what the page shows.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -81,7 +81,7 @@ fn the_tutorial_prints_what_its_page_shows() {
     let folder = scratch.path().to_owned();
     // The page starts the cluster. This stops it, also after a failure.
     let _cluster = Cluster::in_directory(scratch);
-    let outputs_checked = follow_page("TUTORIAL.md", &folder);
+    let outputs_checked = follow_page("tutorial.md", &folder);
     assert!(outputs_checked >= 10, "only {outputs_checked} outputs were found on the page");
 }
 

@@ -8,7 +8,7 @@ fn the_example_of_the_page_works_and_lost_keys_are_reset_unless_one_objects() {
     let [alpha, bravo, _] = Member::all(&cluster);
     run_example(
         &cluster,
-        ("docs/SIGNERS.md", "## Two of three must sign"),
+        ("docs/compliance/multisig.md", "## Two of three must sign"),
         &format!("--cluster {}", alpha.directory),
     );
     let at = shown(cluster.path().parent().unwrap());

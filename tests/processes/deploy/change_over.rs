@@ -1,4 +1,4 @@
-//! A cluster with one CA changes over as docs/CERTIFICATES.md says, while bravo's customer pays.
+//! A cluster with one CA changes over as docs/consortium/certificates.md says, while bravo's customer pays.
 
 use std::fs;
 use std::path::Path;
@@ -40,7 +40,7 @@ pub fn under_load([alpha, bravo, charlie]: &mut [Machine<'_>; 3], site: &Site) {
     let start = |_| runtime.spawn(pay(own.clone(), Arc::clone(&sent), Arc::clone(&stop)));
     let payers: Vec<_> = (0..PAYERS).map(start).collect();
     for machine in [&mut *bravo, charlie] {
-        for (line, _) in commands("docs/CERTIFICATES.md", "## Change over") {
+        for (line, _) in commands("docs/consortium/certificates.md", "## Change over") {
             if line.contains("add-ca") && machine.name == "bravo" {
                 machine.says("tributary deploy renew", 0, "");
                 machine.says("tributary deploy certify bravo.json", 0, "");

@@ -10,8 +10,8 @@ use super::{COMMANDS_MAX, FOUNDERS, NEWCOMERS, commands};
 use crate::cluster::{scratch, wait_until};
 use crate::data::code_blocks;
 
-const README: &str = "deploy/README.md";
-const BACKUP: &str = "deploy/BACKUP.md";
+const README: &str = "docs/operate/deploy.md";
+const BACKUP: &str = "docs/operate/backup.md";
 /// What commit 411897f leaves to root.
 const GATEWAY_FILES: &str =
     "/etc/tributary/{front-end.key.pem,customer-names.txt,display-names.tsv}";
@@ -131,7 +131,7 @@ pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
 
 /// Returns a command that reads from the cluster through the gateway.
 fn serve(site: &Path, bravo: &mut Namespace) -> String {
-    let blocks = code_blocks("docs/HTTP-API.md", "## Run a gateway");
+    let blocks = code_blocks("docs/integrate/http-api.md", "## Run a gateway");
     let settings = blocks.iter().find_map(|block| block.strip_prefix("toml")).expect("settings");
     fs::write(site.join("gateway.toml"), settings).expect("written");
     bravo.run(
@@ -148,7 +148,7 @@ fn serve(site: &Path, bravo: &mut Namespace) -> String {
 
     bravo.says("sudo -u tributary tributary database status", 0, "/var/lib/tributary/database/");
     assert_eq!(bravo.run("find /var/lib/tributary/database ! -user tributary").trim(), "");
-    for line in lines("docs/DATABASE.md", "## Back up\n") {
+    for line in lines("docs/operate/gateway.md", "## Back up\n") {
         bravo.says(&line, 0, "The backup is in");
     }
 
@@ -171,7 +171,7 @@ fn serve(site: &Path, bravo: &mut Namespace) -> String {
 }
 
 fn add_chain(switch: &Namespace, old: &mut [Namespace]) {
-    let typed = lines("docs/GROWTH.md", "## A new chain on other machines");
+    let typed = lines("docs/operate/add-shards.md", "## A new chain on other machines");
     let [init, add, admit, join, check] = &typed[..] else { panic!("five commands: {typed:?}") };
     let (mut new, mut keys) = (Vec::new(), Vec::new());
     for (name, ip) in NEWCOMERS.into_iter().zip(["10.20.4.10", "10.20.5.10", "10.20.6.10"]) {

@@ -1,4 +1,4 @@
-//! The procedures of deploy/MACHINES.md, as they are written, on machines with a network of their own and
+//! The procedures of docs/operate/machines.md, as they are written, on machines with a network of their own and
 //! under load. No file is edited, and no process of another machine restarts.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use super::namespaces::Namespace;
 use super::{FOUNDERS, commands, guide};
 use crate::cluster::{scratch, wait_until};
 
-pub const PAGE: &str = "deploy/MACHINES.md";
+pub const PAGE: &str = "docs/operate/machines.md";
 /// Most commands of one procedure, on all machines together.
 pub const PROCEDURE_COMMANDS_MAX: usize = 5;
 const LATER: [&str; 4] = ["delta", "echo", "golf", "hotel"];

@@ -1,4 +1,4 @@
-//! Machines come and go in a consortium that runs BFT under a charter, as deploy/MACHINES.md says.
+//! Machines come and go in a consortium that runs BFT under a charter, as docs/operate/machines.md says.
 
 use super::commands;
 use super::machine::{Machine, Site};

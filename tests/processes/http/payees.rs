@@ -23,7 +23,7 @@ fn the_page_about_payees_prints_what_it_shows() {
     let scratch = scratch();
     let folder = scratch.path().to_owned();
     let _cluster = Cluster::in_directory(scratch);
-    assert!(follow_page("PAYEES.md", &folder) >= 3);
+    assert!(follow_page("consortium/verification-of-payee.md", &folder) >= 3);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Records and the documents of payments: the example of docs/RECORDS.md, and then its edges.
+//! Records and the documents of payments: the example of docs/consortium/documents.md, and then its edges.
 
 use std::fs;
 use std::path::Path;
@@ -40,7 +40,7 @@ impl Reader<'_> {
 fn the_example_of_records_works_and_no_stranger_or_forgery_passes() {
     let cluster = Cluster::in_directory(scratch());
     let reader = Reader { cluster: &cluster, folder: cluster.path().parent().unwrap() };
-    assert!(follow_page("RECORDS.md", reader.folder) >= 9);
+    assert!(follow_page("consortium/documents.md", reader.folder) >= 9);
     strangers_and_mistakes(&reader);
     let mut api = Api::start(&cluster, &[]);
     payments_by_http(&reader, &api);

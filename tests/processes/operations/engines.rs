@@ -1,4 +1,4 @@
-//! The commands of docs/ENGINES.md, and what they refuse. The evidence is made with the validators' keys.
+//! The commands of docs/consortium/bft.md, and what they refuse. The evidence is made with the validators' keys.
 
 use std::fs;
 
@@ -47,7 +47,7 @@ fn run_section(cluster: &Cluster, heading: &str) -> String {
         );
         text(&output.stdout)
     };
-    let blocks = code_blocks("docs/ENGINES.md", heading);
+    let blocks = code_blocks("docs/consortium/bft.md", heading);
     blocks[0].lines().filter(|line| line.starts_with("tributary ")).map(run).collect()
 }
 

@@ -67,7 +67,7 @@ fn the_rules_and_the_manual_follow_the_table_of_limits() {
     assert!(read("alerts.yml").contains(&near), "{near}");
     let soon = format!("{{chain!=\"\"}})) < {} * 86400", NOTICE.as_secs() / 86_400);
     assert!(read("alerts.yml").contains(&soon), "{soon}");
-    let manual = read("../MONITORING.md");
+    let manual = read("../../docs/operate/monitoring.md");
     for Limit { name, .. } in Limit::ALL {
         assert!(manual.contains(&format!("`{name}`")), "the manual lacks the limit {name}");
     }

@@ -1,4 +1,4 @@
-//! The queries of docs/WAREHOUSE.md over two days of a small market, and the commands around them.
+//! The queries of docs/accounting/sql.md over two days of a small market, and the commands around them.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -83,7 +83,7 @@ fn the_queries_of_the_manual_give_the_right_results() {
     cluster.stop();
 
     let rows = |options: &[&str], query: &str| sql(&cluster, options, query).replace('\n', " ");
-    let queries = code_blocks("docs/WAREHOUSE.md", "## Ten queries");
+    let queries = code_blocks("docs/accounting/sql.md", "## Ten queries");
     assert_eq!(queries.len(), RESULTS.len());
     for (query, result) in queries.iter().zip(RESULTS) {
         let query = query.strip_prefix("sql").unwrap();

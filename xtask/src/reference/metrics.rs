@@ -34,7 +34,7 @@ curl -s http://alpha.example:8001/metrics | grep tributary_outcomes_total
 
 A name ends in its unit, and that of a counter in `_total`. A histogram whose name ends in `_seconds`
 measures how long the step in its description takes. Of the first table, each process has the metrics
-that apply to its role. [Monitoring](../../deploy/MONITORING.md) has the alerts and a dashboard.
+that apply to its role. [Monitoring](../operate/monitoring.md) has the alerts and a dashboard.
 ";
 
 #[derive(Default)]

@@ -6,7 +6,7 @@
 use super::Finding;
 use crate::repository::Repository;
 
-const UPGRADE_PAGE: &str = "docs/UPGRADING.md";
+const UPGRADE_PAGE: &str = "docs/reference/compatibility.md";
 
 type Line<'a> = (usize, &'a str);
 

@@ -56,7 +56,7 @@ fn assert_outcome(map: &str, file: &str, expected: &str) {
 
 #[test]
 fn the_map_of_the_manual_reads_its_example() {
-    let manual = include_str!("../../../../docs/IMPORT.md");
+    let manual = include_str!("../../../../docs/accounting/import.md");
     let block = |language| manual.split(language).nth(1).and_then(|it| it.split("```").next());
     let (file, map) = (block("```csv\n").unwrap(), with_map(block("```toml\n").unwrap()));
     let rows = read_as(file, &map).unwrap();

@@ -39,7 +39,7 @@ impl Nginx {
                        -out fullchain.pem -addext subjectAltName=IP:127.0.0.1";
         let made = Command::new("openssl").args(certify.split(' ')).current_dir(&folder).output();
         assert!(made.unwrap().status.success());
-        let of_manual = code_blocks("deploy/PROXY.md", "## nginx")[0]
+        let of_manual = code_blocks("docs/operate/proxy.md", "## nginx")[0]
             .trim_start_matches("nginx")
             .replace("listen 443", &format!("listen {manual}"))
             .replace("127.0.0.1:8080", upstream)
