@@ -41,7 +41,7 @@ pub enum HoldCommand {
         #[command(flatten)]
         hold: Earlier,
         /// For the hold's merchant; by default all that is left.
-        /// Each command is a new capture unless it has --key or --id.
+        /// Each command is a new capture unless it has --idempotency-key or --id.
         #[arg(allow_hyphen_values = true)]
         amount: Option<AmountText>,
         /// What other merchants of its institution get out of the hold, all or none: platform=1.00.

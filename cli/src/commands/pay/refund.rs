@@ -23,7 +23,7 @@ pub struct RefundArguments {
     /// By default all that is not refunded yet. For an exchange, it is in the currency that was received.
     #[arg(allow_hyphen_values = true)]
     amount: Option<AmountText>,
-    /// Refund only if the earlier refunds sum to this. With AMOUNT and without --key the default is
+    /// Refund only if the earlier refunds sum to this. With AMOUNT and without --idempotency-key the default is
     /// 0, so that the same command typed twice refunds once.
     #[arg(long, value_name = "AMOUNT")]
     refunded_before: Option<AmountText>,

@@ -38,7 +38,7 @@ pub struct SubmitOptions {
     ///
     /// After that, or after --keep-key, the same command pays again. Stop retrying 11 minutes earlier.
     /// Where a merchant pays a customer, a key holds for these two.
-    #[arg(long, value_name = "TEXT", value_parser = Key::new)]
+    #[arg(long = "idempotency-key", alias = "key", value_name = "TEXT", value_parser = Key::new)]
     pub key: Option<Key>,
     /// How long the chain keeps the key, such as 30d. At least 24h, which is the default.
     #[arg(long, value_name = "PERIOD", requires = "key", value_parser = parse_key_period)]
