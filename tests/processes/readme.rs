@@ -13,7 +13,7 @@ use crate::data::code_blocks;
 const SECTIONS: [(&str, &str); 3] = [
     ("README.md", "## First payments"),
     ("docs/integrate/http-api.md", "# "),
-    ("README.md", "## Add a chain"),
+    ("docs/how-it-works.md", "## Add a chain"),
 ];
 
 /// Stopped when dropped.
