@@ -18,7 +18,7 @@ storage:
   size: 100Gi
   className: ""
 
-# Enough for a trial. SIZING.md has the figures for a real load.
+# Enough for a trial. docs/operate/sizing.md has the figures for a real load.
 resources:
   shard-node:
     requests: {cpu: "1", memory: 2Gi}

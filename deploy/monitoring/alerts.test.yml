@@ -136,11 +136,11 @@ tests:
           - exp_labels: {instance: ill, resource: disk, severity: warning}
             exp_annotations:
               summary: "At this rate the disk of ill is full in 9d 0h 0m 0s."
-              description: "`tributary status` says what to do, and so does MONITORING.md under Forecasts."
+              description: "`tributary status` says what to do, and so does docs/operate/monitoring.md under Forecasts."
           - exp_labels: {resource: keys, chain: "1", institution: "2", severity: warning}
             exp_annotations:
               summary: "At this rate the room of chain 1 for `keys` of institution 2 is full in 2h 0m 0s."
-              description: "`tributary status` says what to do, and so does MONITORING.md under Forecasts."
+              description: "`tributary status` says what to do, and so does docs/operate/monitoring.md under Forecasts."
   - interval: 1m
     input_series:
       - {series: 'tributary_clock_offset_seconds{instance="well"}', values: "0.1x6"}

@@ -113,7 +113,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its limit `{{ $labels.limit }}`."
-          description: "At the limit its callers must try again. MONITORING.md lists the limits."
+          description: "At the limit its callers must try again. docs/operate/monitoring.md lists the limits."
       # This one also works for older nodes, and for a limit that is reached only between two scrapes.
       - alert: TributaryRefusedAtLimit
         expr: >-
@@ -317,7 +317,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "At this rate the {{ with $labels.chain }}room of chain {{ . }} for `{{ $labels.resource }}`{{ else }}{{ $labels.resource }} of {{ $labels.instance }}{{ end }}{{ with $labels.institution }} of institution {{ . }}{{ end }} is full in {{ $value | humanizeDuration }}."
-          description: "`tributary status` says what to do, and so does MONITORING.md under Forecasts."
+          description: "`tributary status` says what to do, and so does docs/operate/monitoring.md under Forecasts."
       # The second part is for nodes of release 0.2, which make no forecast.
       - alert: TributaryDiskFilling
         expr: >-

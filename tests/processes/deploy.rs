@@ -1,4 +1,4 @@
-//! The commands of docs/operate/deploy.md and docs/operate/add-shards.md work as written, and the example
+//! The commands of the guides in docs/operate work as written, and the example
 //! configuration is one that the programs take.
 
 mod bft;
@@ -110,7 +110,9 @@ fn renew(machines: &mut [Machine<'_>; 3]) {
             .map(|stem| fs::read(machine.etc().join(format!("{stem}.key.pem"))).expect("a key"))
     };
     let before = keys(&machines[1]);
-    for (line, comment) in commands("docs/operate/deploy.md", "## Renew certificates") {
+    for (line, comment) in
+        commands("docs/operate/keys-and-certificates.md", "## Renew certificates")
+    {
         for machine in
             machines.iter_mut().filter(|it| comment == "on each" || comment.ends_with(it.name))
         {
@@ -149,7 +151,7 @@ fn adopt_a_charter<'a: 'b, 'b>(
 
 /// Afterwards each machine leads its share.
 fn upgrade(machines: &mut [Machine<'_>; 3]) {
-    let lines = commands("docs/operate/deploy.md", "## Upgrade\n");
+    let lines = commands("docs/operate/upgrading.md", "## Upgrade\n");
     for machine in machines.iter_mut() {
         for (line, _) in lines.iter().filter(|(line, _)| !line.starts_with("sudo apt ")) {
             if line.starts_with("sudo systemctl restart ") {

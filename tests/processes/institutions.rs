@@ -1,4 +1,4 @@
-//! Institutions join a running cluster, as docs/operate/deploy.md describes, and their merchants are
+//! Institutions join a running cluster, as docs/operate/machines.md describes, and their merchants are
 //! paid.
 
 use std::fs;

@@ -118,7 +118,7 @@ pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
     }
     let said = machines[0].says("sudo tributary books", 1, "`systemctl start tributary@router`");
     assert!(!said.contains("cluster up"), "{said}");
-    let restore = lines(BACKUP, "## Restore");
+    let restore = lines("docs/operate/disaster-recovery.md", "## Restore the ledger");
     let as_unit = restore[0].replace("sudo ", "sudo -u tributary ");
     machines[0].says(&as_unit, 1, "run the command with plain `sudo`");
     for line in restore {
@@ -131,7 +131,7 @@ pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
 
 /// Returns a command that reads from the cluster through the gateway.
 fn serve(site: &Path, bravo: &mut Namespace) -> String {
-    let blocks = code_blocks("docs/integrate/http-api.md", "## Run a gateway");
+    let blocks = code_blocks("docs/operate/gateway.md", "## Run a gateway");
     let settings = blocks.iter().find_map(|block| block.strip_prefix("toml")).expect("settings");
     fs::write(site.join("gateway.toml"), settings).expect("written");
     bravo.run(

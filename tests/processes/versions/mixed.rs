@@ -107,7 +107,7 @@ esac
         assert!(are_upgraded(), "{names:?} must run as today's version");
     }
 
-    /// The same by the steps of docs/operate/deploy.md. Routers and relays are not drained.
+    /// The same by the steps of docs/operate/upgrading.md. Routers and relays are not drained.
     pub fn upgrade_drained(&self, names: &[&str]) {
         let nodes = || names.iter().filter(|it| it.starts_with("shard") || it.starts_with("hf"));
         for node in nodes() {
