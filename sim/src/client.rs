@@ -252,6 +252,9 @@ impl Client {
     }
 
     fn submit(&mut self, orders: Vec<OrderNumber>, context: &mut Context) {
+        for order in orders.iter().filter_map(|it| context.orders.get(*it)) {
+            context.checks.submits(order);
+        }
         let router =
             u16::try_from(self.prng.below(u64::from(context.scenario.routers))).unwrap_or(0);
         let (from, to) = (Place::Client(self.number), Place::Router(router));

@@ -8,10 +8,12 @@ use tributary_chain::{Body, Header};
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
+use tributary_ledger::rules_version::RULES_OF_ADDED_CHAIN;
 use tributary_routing::routing_account;
 use tributary_types::codec::Encode as _;
 use tributary_types::{
-    ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, SlotRange, TimeMs,
+    AccountId, ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, SlotRange,
+    TimeMs,
 };
 
 use super::Checks;
@@ -36,6 +38,8 @@ pub struct Concluded {
     undecided: BTreeSet<(Hash, OutcomeCode)>,
     /// For each content that a router has sent with its alias as the key: the content of that copy.
     under_alias: BTreeMap<Hash, Hash>,
+    /// The contents with keys that front-ends have submitted themselves.
+    ordered: BTreeSet<Hash>,
     times: BTreeMap<ChainId, TimeMs>,
     /// The last answer to each order; no code if the order was never admitted.
     concluded: BTreeMap<OrderNumber, Conclusion>,
@@ -45,6 +49,8 @@ pub struct Concluded {
     expired: BTreeSet<Hash>,
     /// Slots, each with a chain that has handed them over.
     former_owners: Vec<SlotRange>,
+    /// Slots that were handed to a chain whose rules were older than version 8.
+    under_older_rules: Vec<SlotRange>,
 }
 
 /// An institution, and the owner signature of its order.
@@ -64,6 +70,16 @@ struct Conclusion {
 }
 
 impl Checks {
+    pub fn submits(&mut self, order: &Order) {
+        if let Item::Pay(record, _) = &order.item
+            && order.has_key()
+        {
+            self.concluded
+                .ordered
+                .insert(content(Subject::Payment(record), order.terms.as_deref()));
+        }
+    }
+
     /// A router has made `sent` of a part with the `ordered` terms.
     pub fn aliases_removed(&mut self, ordered: &[PaymentTerms], sent: &RequestPart) {
         for (before, after) in ordered.iter().zip(&sent.terms) {
@@ -90,11 +106,13 @@ impl Concluded {
             pending: BTreeMap::new(),
             undecided: BTreeSet::new(),
             under_alias: BTreeMap::new(),
+            ordered: BTreeSet::new(),
             times: BTreeMap::new(),
             concluded: BTreeMap::new(),
             deciders: BTreeMap::new(),
             expired: BTreeSet::new(),
             former_owners: Vec::new(),
+            under_older_rules: Vec::new(),
         }
     }
 
@@ -124,7 +142,9 @@ impl Concluded {
         }
     }
 
-    pub fn handed_over(&mut self, slots: SlotRange, giver: ChainId) {
+    pub fn handed_over(&mut self, slots: SlotRange, giver: ChainId, receiver_rules: Option<u64>) {
+        self.under_older_rules
+            .extend(receiver_rules.filter(|it| *it <= RULES_OF_ADDED_CHAIN).map(|_| slots));
         self.former_owners.push(SlotRange { chain: giver, ..slots });
     }
 
@@ -135,6 +155,16 @@ impl Concluded {
             Item::Do(operation) => (Subject::Operation(operation), operation.action.named_chain()),
         };
         let Some(id) = id_of(subject) else { return };
+        // A chain with older rules refuses the retry of what the slot's former chain has executed. The SDK's
+        // `send` and the gateway then read that outcome, so it is the answer.
+        let has_moved = |account| self.under_older_rules.iter().any(|it| it.has_user(account));
+        if code.is_none()
+            && order.terms.as_ref().is_some_and(|it| it.need_version_8())
+            && account_of(subject).is_some_and(has_moved)
+            && self.decided.contains_key(&content(subject, order.terms.as_deref()))
+        {
+            return;
+        }
         let conclusion = Conclusion {
             chain: order.chain,
             id,
@@ -162,9 +192,11 @@ impl Concluded {
         if is_in_a_block(content) || copy.is_some_and(is_in_a_block) {
             return Ok(());
         }
-        // The copy is what executes if the alias expires just after the router has read it.
+        // The copy is what executes if the alias expires just after the router has read it. If a
+        // front-end has ordered the copy too, it may pay although this order was refused.
         let content = copy
-            .filter(|_| code.is_some_and(is_kept) && !self.decided.contains_key(&content))
+            .filter(|copy| !self.ordered.contains(copy) || code.is_some_and(is_kept))
+            .filter(|_| !self.decided.contains_key(&content))
             .unwrap_or(content);
         let Some(decided) = self.decided.get(&content) else {
             let is_kept = code.is_some_and(is_kept);
@@ -180,7 +212,11 @@ impl Concluded {
             Some(code) if is_kept(code) => decided.values().any(|other| *other == code),
             // Long after the decision, a chain refuses the id as expired. The front-end must then
             // look for the outcome elsewhere.
-            Some(OutcomeCode::Expired) if self.expired.contains(&content) => true,
+            Some(OutcomeCode::Expired)
+                if [content, conclusion.content].iter().any(|it| self.expired.contains(it)) =>
+            {
+                true
+            }
             // Another front-end ordered the same content and is authorised.
             Some(code) if is_about_asker(code) && other_asker.is_some() => true,
             // The last of many such refusals may be that of a damaged batch.
@@ -205,18 +241,23 @@ impl Concluded {
 
     /// Whether an id is older than the id window of the chain, or of a former owner of its slot.
     fn is_past(&self, chain: ChainId, subject: Subject<'_>) -> bool {
-        let account = match subject {
-            Subject::Payment(record) => {
-                record.parse().ok().map(|it| routing_account(it.debit, it.credit))
-            }
-            Subject::Operation(operation) => operation.action.user(),
-        };
+        let account = account_of(subject);
         let had_slot = |it: &&SlotRange| account.is_some_and(|account| it.has_user(account));
         let chains = self.former_owners.iter().filter(had_slot).map(|it| it.chain).chain([chain]);
         let newest = chains.filter_map(|chain| self.times.get(&chain)).max();
         id_of(subject)
             .zip(newest)
             .is_some_and(|(id, time)| id.time() < time.minus_ms(self.window_back_ms))
+    }
+}
+
+/// The account whose slot chooses the chain.
+fn account_of(subject: Subject<'_>) -> Option<AccountId> {
+    match subject {
+        Subject::Payment(record) => {
+            record.parse().ok().map(|it| routing_account(it.debit, it.credit))
+        }
+        Subject::Operation(operation) => operation.action.user(),
     }
 }
 

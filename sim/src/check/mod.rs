@@ -322,7 +322,8 @@ impl Checks {
     fn accounts_and_terms(&mut self, ledger: &Ledger) -> Result<(), Violation> {
         let (giver, time) = (ledger.chain(), ledger.header().time);
         for slots in self.accounts.state(ledger, &mut self.tally)? {
-            self.concluded.handed_over(slots, giver);
+            let rules = self.ledger(slots.chain).map(|it| it.rules().version);
+            self.concluded.handed_over(slots, giver, rules);
             let Some(mut terms) = self.terms.remove(&giver) else { continue };
             if let Some(receiver) = self.terms.get_mut(&slots.chain) {
                 terms.hand_over(slots, time, receiver, &mut self.tally);

@@ -1,7 +1,7 @@
 //! `Idempotency-Key: k` and `Idempotency-Key: "k"`, at old and new gateways, across the upgrade.
 
 use tributary_chain::shape::{MoveSlots, ShapeChange};
-use tributary_client::{Amount, ChainId, Key, PaymentDraft, Request, SetRules, Slot};
+use tributary_client::{Amount, ChainId, ItemError, Key, PaymentDraft, Request, SetRules, Slot};
 use tributary_types::SlotRange;
 
 use super::*;
@@ -82,7 +82,7 @@ fn no_repetition_pays_twice_before_during_or_after_the_upgrade() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_by_the_alias_stays_final_when_the_slot_moves_to_older_rules() {
+async fn answers_stay_final_when_the_slot_moves_to_older_rules() {
     let cluster = Cluster::up(&[SMALL, &["--old-rules"]].concat());
     cluster.open_market();
     let client = cluster.client().await;
@@ -102,6 +102,12 @@ async fn an_answer_by_the_alias_stays_final_when_the_slot_moves_to_older_rules()
         Request::from(draft).with_key(Key::new(key).unwrap().with_alias(alias))
     });
     client.send(&first).await.unwrap();
+    let (api, document) = (Api::start(&cluster, &[]), "11".repeat(32));
+    let draft = PaymentDraft::between(ann, shop, Amount::new(100), client.genesis().assets[0].id);
+    let needs_version_8 = Request::from(draft).with_document(document.parse().unwrap());
+    client.send(&needs_version_8).await.unwrap();
+    let body = with(payment(AMOUNT), &json!({"document": document}));
+    let id = api.pay("document", &body).is(201, &json!({})).field("id");
     // In the second move, both chains have older rules.
     for chain in [4, 5].map(ChainId::new) {
         assert!(client.send(&second).await.unwrap().outcome.receipt.replay);
@@ -121,12 +127,17 @@ async fn an_answer_by_the_alias_stays_final_when_the_slot_moves_to_older_rules()
             }
         };
         tokio::time::timeout(MOVE_WAIT, repeat_until_moved).await.unwrap();
+        // The new chain refuses the batch, which must not hide that the old one has paid.
+        let refusal = client.submit(&[&needs_version_8]).await.remove(0);
+        assert!(matches!(refusal, Err(ItemError::Refused(_) | ItemError::Unanswered { .. })));
+        assert!(client.send(&needs_version_8).await.unwrap().outcome.receipt.replay);
+        api.pay("document", &body).is(201, &json!({"replayed": true, "id": id}));
     }
     assert_eq!(
         client.admin().rules().await.unwrap().iter().filter(|it| it.value.version == 7).count(),
         2
     );
-    cluster.says("account ann", 0, &["balance 99.00 GBP"]);
+    cluster.says("account ann", 0, &["balance 97.00 GBP"]);
 }
 
 #[test]
