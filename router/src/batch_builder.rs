@@ -1,5 +1,7 @@
 //! Joins the parts of many requests into one signed batch, and gives each its outcomes.
 
+use std::collections::BTreeSet;
+use std::iter::from_fn;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
@@ -9,7 +11,8 @@ use tributary_chain::batch::{
 };
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
-use tributary_types::ChainId;
+use tributary_routing::routing_account;
+use tributary_types::{AccountId, ChainId};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
 
@@ -100,7 +103,43 @@ impl BatchBuilder {
         distribute(self.parts, Err(error));
     }
 
-    /// `None` if there is nothing to send: all requests are cancelled, or have the key's error.
+    /// Gives this error to the parts that use these accounts, and to later parts that would overtake a
+    /// failed one with the same payer. The other parts stay.
+    pub fn fail_accounts(&mut self, mut blocked: BTreeSet<AccountId>, error: &RouterError) {
+        let Self { joined, parts, .. } = std::mem::take(self);
+        let mut operations = joined.operations.into_iter();
+        let mut signatures = joined.owner_signatures.into_iter().peekable();
+        let (mut terms, mut end) = (joined.terms.into_iter().peekable(), 0);
+        for batched in parts {
+            let start = end;
+            end += payment_index(batched.payments);
+            let part = RequestPart {
+                operations: operations.by_ref().take(batched.operations).collect(),
+                payments: joined.payments[start as usize..end as usize].to_vec(),
+                owner_signatures: from_fn(|| signatures.next_if(|it| it.payment < end))
+                    .map(|it| OwnerSignature { payment: it.payment - start, ..it })
+                    .collect(),
+                terms: from_fn(|| terms.next_if(|it| it.payment < end))
+                    .map(|it| PaymentTerms { payment: it.payment - start, ..it })
+                    .collect(),
+            };
+            let payments = part.payments.iter().filter_map(|it| it.parse().ok());
+            let accounts: BTreeSet<_> = payments
+                .flat_map(|it| [it.debit, routing_account(it.debit, it.credit)])
+                .chain(part.operations.iter().filter_map(|it| it.action.user()))
+                .collect();
+            if accounts.is_disjoint(&blocked) {
+                let BatchedPart { result_sender, permit, .. } = batched;
+                let (bytes, urgency) = (part.bytes(), Urgency::MayWait);
+                self.add(QueuedPart { part, urgency, bytes, result_sender, permit });
+            } else {
+                blocked.extend(accounts);
+                distribute(vec![batched], Err(error.clone()));
+            }
+        }
+    }
+
+    /// `None` if there is nothing to send: all requests are cancelled, or have an error.
     pub async fn sign(self, chain: ChainId, signer: &Signer) -> Option<(Batch, Vec<BatchedPart>)> {
         let Self { joined, parts, .. } = self;
         if parts.is_empty() {

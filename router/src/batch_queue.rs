@@ -14,6 +14,7 @@
 //!
 //! A part is never split, and parts keep their order: see [`RequestPart`].
 
+use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +31,8 @@ use tributary_service::keys;
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::node::EARLIER_BATCHES_MAX;
+use tributary_wire::released;
 use tributary_wire::router::RouterError;
-use tributary_wire::{RefusalCause, released};
 
 use crate::batch_builder::{BatchBuilder, QueuedPart, distribute};
 use crate::chain_client::{Aliases, ChainClient};
@@ -260,7 +261,7 @@ impl BatchSender {
 
     async fn send(&mut self, mut builder: BatchBuilder) {
         let begin = Instant::now();
-        let aliases = match self.adapt_aliases(&mut builder.joined).await {
+        let aliases = match self.adapt_aliases(&mut builder).await {
             Ok(aliases) => aliases,
             Err(error) => {
                 builder.fail(released::as_text(error));
@@ -293,7 +294,8 @@ impl BatchSender {
 
     /// Removes the aliases of keys if the chain has older rules. It asks such a chain before each
     /// batch, so that aliases count from the first payment after an upgrade.
-    async fn adapt_aliases(&mut self, part: &mut RequestPart) -> Result<Aliases, RouterError> {
+    async fn adapt_aliases(&mut self, builder: &mut BatchBuilder) -> Result<Aliases, RouterError> {
+        let part = &mut builder.joined;
         if self.takes_key_aliases || !part.has_key_aliases() {
             return Ok(Aliases::Unchanged);
         }
@@ -306,13 +308,17 @@ impl BatchSender {
             _ => {
                 let sender = self.signer.institution;
                 let keys = key_aliases::to_read(sender, &part.payments, &part.terms);
-                let is_kept = self.chain.keeps_keys(&keys).await;
-                if let Err(RouterError::RefusedFor(RefusalCause::Outdated(_))) = is_kept {
+                let answers = self.chain.keeps_keys(&keys).await?;
+                let is_kept: Vec<_> = answers.iter().map(|it| *it == Some(true)).collect();
+                key_aliases::remove(sender, &part.payments, &mut part.terms, &is_kept);
+                let unread = keys.iter().zip(answers).filter(|(_, answer)| answer.is_none());
+                let moved: BTreeSet<_> = unread.map(|(key, _)| key.routing_account()).collect();
+                if !moved.is_empty() {
                     // The slot and its keys could arrive between this read and the batch.
                     self.routes.iter().for_each(|routes| routes.report_outdated());
-                    return Err(RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS });
+                    let error = RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS };
+                    builder.fail_accounts(moved, &error);
                 }
-                key_aliases::remove(sender, &part.payments, &mut part.terms, &is_kept?);
             }
         }
         Ok(Aliases::Removed)
@@ -357,7 +363,7 @@ mod tests {
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
     use tributary_chain::Operation;
-    use tributary_chain::batch::BATCH_PAYMENTS_MAX;
+    use tributary_chain::batch::{BATCH_PAYMENTS_MAX, OwnerSignature};
     use tributary_chain::operation::{Action, InstitutionEntry, RegistryChange};
     use tributary_types::payment::Payment;
     use tributary_types::{
@@ -376,22 +382,52 @@ mod tests {
         BatchQueue::new(chain, 0, signer, ITEMS_MAX)
     }
 
+    fn account(name: &str) -> AccountId {
+        let name: AccountName = name.parse().unwrap();
+        AccountId::named(AccountClass::User, InstitutionId::new(1), &name, Slot::new(0).unwrap())
+    }
+
     fn part(payments: usize) -> RequestPart {
-        let account = |name: &str| {
-            let name: AccountName = name.parse().unwrap();
-            let slot = Slot::new(0).unwrap();
-            AccountId::named(AccountClass::User, InstitutionId::new(1), &name, slot)
-        };
-        let record = PaymentRecord::from(&Payment {
+        RequestPart { payments: vec![paid_by("a"); payments], ..RequestPart::default() }
+    }
+
+    fn paid_by(payer: &str) -> PaymentRecord {
+        PaymentRecord::from(&Payment {
             id: PaymentId::new(TimeMs::new(1), [1; 10]),
             kind: PaymentKind::Transfer,
             asset: AssetId::new(1),
-            debit: account("a"),
+            debit: account(payer),
             credit: account("b"),
             amount: Amount::new(1),
             reference: Reference::default(),
-        });
-        RequestPart { payments: vec![record; payments], ..RequestPart::default() }
+        })
+    }
+
+    #[tokio::test]
+    async fn a_moved_payer_fails_only_its_parts_and_those_that_would_overtake_them() {
+        let signed = |payers: &[&str]| {
+            let mut part = RequestPart::default();
+            for (payment, payer) in (0..).zip(payers) {
+                let signature = SigningKey::from_seed([payer.as_bytes()[0]; 32]).sign(&Hash::ZERO);
+                let terms = terms::Terms::new(None, terms::Purpose::Plain);
+                part.payments.push(paid_by(payer));
+                part.owner_signatures.push(OwnerSignature { payment, signature });
+                part.terms.push(terms::PaymentTerms { payment, terms });
+            }
+            part
+        };
+        let (batch_queue, mut task) = batch_queue();
+        let results = [["a", "x"], ["moved", "a"], ["a", "c"], ["x", "y"], ["c", "c"]]
+            .map(|payers| batch_queue.enqueue(signed(&payers), Urgency::MayWait).unwrap());
+        let mut builder = BatchBuilder::default();
+        task.takes_terms = true;
+        task.fill(&mut builder, Instant::now()).await;
+        builder.fail_accounts(
+            [account("moved")].into(),
+            &RouterError::Overloaded { retry_after_ms: 0 },
+        );
+        assert_eq!(results.map(|mut it| it.try_recv().is_ok()), [false, true, true, false, true]);
+        assert_eq!(builder.joined, signed(&["a", "x", "x", "y"]));
     }
 
     #[tokio::test]

@@ -2,9 +2,9 @@
 
 use tributary_chain::terms::{CallerKey, PaymentTerms, Purpose, Terms};
 use tributary_router::RouterLimits;
+use tributary_wire::Canonical;
 use tributary_wire::node::NodeError;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
-use tributary_wire::{Canonical, RefusalCause};
 
 use crate::node::Fault;
 use crate::setup::{CHAIN, Cluster, payment};
@@ -47,8 +47,7 @@ async fn nothing_is_sent_unless_the_rules_and_the_keys_were_read() {
     cluster.world.with(CHAIN, |it| it.rules_error = Some(NodeError::Refused("no".to_owned())));
     assert_eq!(pay(&cluster).await, (Err(RouterError::Refused("no".to_owned())), vec![]));
 
-    let moved = NodeError::RefusedFor(RefusalCause::Outdated("elsewhere".to_owned()));
-    cluster.world.with(CHAIN, |it| it.keys_error = Some(moved));
+    cluster.world.with(CHAIN, |it| it.have_keys_moved = true);
     let (result, sent) = pay(&cluster).await;
     assert!(matches!(result, Err(RouterError::Overloaded { .. })) && sent.is_empty(), "{result:?}");
 }

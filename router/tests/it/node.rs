@@ -70,6 +70,8 @@ pub struct ScriptedChain {
     /// The replies to the next query of its rules, and of many keys.
     pub rules_error: Option<NodeError>,
     pub keys_error: Option<NodeError>,
+    /// Whether the slots of all keys are on another chain.
+    pub have_keys_moved: bool,
     /// All received batches, also those that failed.
     pub received: Vec<Received>,
     /// All executed ids, in order.
@@ -227,6 +229,9 @@ impl Node {
         let error = self.world.with(chain, |state| match query {
             Query::Engine => state.engine_error.take(),
             Query::Rules => state.rules_error.take(),
+            Query::Key(_) | Query::Keys(_) if state.have_keys_moved => {
+                Some(NodeError::RefusedFor(RefusalCause::Outdated("elsewhere".to_owned())))
+            }
             Query::Keys(_) => state.keys_error.take(),
             _ => None,
         });
