@@ -68,7 +68,7 @@ pub const WAIT_MIN: Duration = Duration::from_secs(1);
 pub const WAIT_MAX: Duration = Duration::from_secs(60);
 /// How long an exchange is submitted again while its chain fetches a float, and the pause before each attempt.
 pub const FLOAT_WAIT_MAX: Duration = Duration::from_secs(5);
-pub const FLOAT_PAUSE: Duration = Duration::from_millis(200);
+pub const FLOAT_PAUSE: Duration = tributary_reports::actions::FLOAT_PAUSE;
 /// A stopping gateway waits this long for requests under way.
 pub const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
 

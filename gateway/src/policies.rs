@@ -3,7 +3,6 @@
 //! A merchant's key gets none of it. The name of a rule tells how much an account has or has spent, so it
 //! needs the scope `read` or `compliance`.
 
-pub(crate) mod prediction;
 mod recorded;
 pub(crate) mod watch;
 

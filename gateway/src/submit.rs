@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::sync::PoisonError;
 
 use futures_util::{StreamExt as _, stream};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tributary_client::{
-    AccountName, Amount, AssetCode, Client, DocumentFingerprint, Outcome, OutcomeCode, PaymentId,
-    Purpose, Request, ResultWithCause, Submittable, Terms,
+    AccountName, Amount, AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request,
+    ResultWithCause, Submittable, Terms,
 };
+use tributary_reports::actions::submit;
 use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
 
@@ -20,7 +21,7 @@ use crate::api::Api;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::Text;
-use crate::limits::{FLOAT_PAUSE, FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::limits::{FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
 use crate::names::Names;
 use crate::parties::Side;
 use crate::payment::Payment;
@@ -162,7 +163,7 @@ impl Submission {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await
         } else {
-            Box::pin(self.submit_alone(&client, deadline)).await
+            Box::pin(submit(&client, &self.request, deadline, FLOAT_WAIT_MAX, WAIT_MIN)).await
         };
         // The policy of a repeated payment may have been withdrawn since.
         let may_have_fees = api.policies.may_take_fees()
@@ -171,30 +172,6 @@ impl Submission {
         match self.simply_paid(&result).filter(|_| !may_have_fees) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
             None => Box::pin(self.finish(caller, result, deadline, may_have_fees)).await,
-        }
-    }
-
-    /// A chain that answers `float_too_low` asks for the float, so the same request can succeed a moment later.
-    async fn submit_alone(&self, client: &Client, deadline: Instant) -> ResultWithCause {
-        let (mut client, end) = (client.clone(), deadline.min(Instant::now() + FLOAT_WAIT_MAX));
-        let mut may_execute = None;
-        loop {
-            let result = client.submit_with_causes(from_ref(self)).await.remove(0);
-            // A validator can still execute an earlier attempt, whatever kept this one from its chain.
-            let result = match (result, may_execute.take()) {
-                (Err(failure), Some(earlier)) if failure.passing_cause.is_none() => {
-                    return Err(earlier);
-                }
-                (result, _) => result,
-            };
-            let code = result.as_ref().map_or_else(|it| it.code(), |it| Some(it.receipt.code));
-            if code != Some(OutcomeCode::FloatTooLow) || Instant::now() + FLOAT_PAUSE >= end {
-                return result;
-            }
-            may_execute = result.err();
-            sleep(FLOAT_PAUSE).await;
-            let left = deadline.saturating_duration_since(Instant::now());
-            client = client.with_deadline(left.max(WAIT_MIN));
         }
     }
 

@@ -3,8 +3,9 @@
 mod pacs009;
 
 use tributary_client::{
-    Amount, AssetEntry, ClearingEvent, HeadroomLevel, Money, Scheme, WindowReport, WindowTransfer,
-    Wire, WirePurpose,
+    Amount, AskError, AssetEntry, AssetId, Balance, ClearingEvent, Client, HeadroomLevel,
+    InstitutionId, MemberHeadroom, Money, Scheme, Turnover, WindowReport, WindowTransfer, Wire,
+    WirePurpose,
 };
 
 pub use self::pacs009::pacs009;
@@ -105,4 +106,32 @@ pub fn event_words(event: &ClearingEvent, asset: &AssetEntry) -> String {
 
 pub fn scheme_words(scheme: &Scheme, names: &InstitutionNames) -> String {
     tributary_verifier::words::scheme(scheme, &names.0)
+}
+
+/// With zeros for a member that has had no cover, payment or window.
+///
+/// # Errors
+/// [`AskError`] if the HF chain does not answer, or the client may not read this member.
+pub async fn headroom_of(
+    client: &Client,
+    asset: AssetId,
+    member: InstitutionId,
+) -> Result<MemberHeadroom, AskError> {
+    if let Some(found) = client.clearing().headroom(asset, Some(member)).await?.pop() {
+        return Ok(found);
+    }
+    let readable = client.clearing().positions_on(client.genesis().hf_chain(), asset).await?.value;
+    if readable.positions.iter().all(|it| it.institution != member) {
+        return Err(AskError::Denied("only the agent and auditors read another member".to_owned()));
+    }
+    let zero = Balance::default();
+    Ok(MemberHeadroom {
+        member,
+        level: HeadroomLevel { headroom: zero, cover: zero },
+        position: zero,
+        reserved: zero,
+        open_window: Turnover::default(),
+        shares: Vec::new(),
+        samples: Vec::new(),
+    })
 }

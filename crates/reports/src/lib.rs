@@ -1,5 +1,6 @@
-//! Layer 6: names, times, statements, status and proposals, as command line and gateway show them.
+//! Layer 6: what command line and gateway share: actions, names, times, statements, status and proposals.
 
+pub mod actions;
 mod blocked;
 mod cell;
 pub mod charter;

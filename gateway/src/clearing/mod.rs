@@ -5,39 +5,9 @@ pub(crate) mod events;
 pub(crate) mod watch;
 pub(crate) mod wire;
 
-use tributary_client::{
-    AskError, AssetId, Balance, Client, HeadroomLevel, HeadroomSample, InstitutionId,
-    MemberHeadroom, TimeMs, Turnover,
-};
+use tributary_client::{Balance, HeadroomSample, TimeMs};
+pub use tributary_reports::clearing::headroom_of;
 use tributary_reports::times::DAY_MS;
-
-/// With zeros for a member that has had no cover, payment or window.
-///
-/// # Errors
-/// [`AskError`] if the HF chain does not answer, or the client may not read this member.
-pub async fn headroom_of(
-    client: &Client,
-    asset: AssetId,
-    member: InstitutionId,
-) -> Result<MemberHeadroom, AskError> {
-    if let Some(found) = client.clearing().headroom(asset, Some(member)).await?.pop() {
-        return Ok(found);
-    }
-    let readable = client.clearing().positions_on(client.genesis().hf_chain(), asset).await?.value;
-    if readable.positions.iter().all(|it| it.institution != member) {
-        return Err(AskError::Denied("only the agent and auditors read another member".to_owned()));
-    }
-    let zero = Balance::default();
-    Ok(MemberHeadroom {
-        member,
-        level: HeadroomLevel { headroom: zero, cover: zero },
-        position: zero,
-        reserved: zero,
-        open_window: Turnover::default(),
-        shares: Vec::new(),
-        samples: Vec::new(),
-    })
-}
 
 /// The start of each quarter of an hour of the last day, with its lowest headroom. That is `None` before
 /// the first sample.

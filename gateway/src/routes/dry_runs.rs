@@ -1,15 +1,13 @@
 //! `/v1/dry-runs`: checks the request for a payment, hold, split, refund or exchange, and moves nothing.
 
-use std::time::Duration;
-
 use axum::Json;
 use serde::Serialize;
 use tributary_client::compliance::RuleId;
-use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
-    AccountClass, AccountId, AskError, Backing, Balance, Charter, Client, Hash, OutcomeCode,
-    Payment, PaymentId, PaymentKind, Purpose, Request, new_payment_id,
+    AccountClass, AccountId, Amount, AskError, Client, Hash, OutcomeCode, Payment, PaymentId,
+    PublicKey, Request, Signers, new_payment_id,
 };
+use tributary_reports::actions::{Checks, Prediction};
 use utoipa::ToSchema;
 
 use super::exchanges::NewExchange;
@@ -19,12 +17,9 @@ use super::refunds::NewRefund;
 use super::splits::NewSplit;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
-use crate::clearing::headroom_of;
 use crate::input::{JsonBody, KeyHeader, Nothing, Query};
-use crate::limits::CHAIN_ANSWER_TIME_MAX;
 use crate::parties::AccountType;
 use crate::policies::Rule;
-use crate::policies::prediction::{self, DueFee, NeededApproval, Prediction};
 use crate::problem::Problem;
 use crate::submit::Submission;
 
@@ -80,6 +75,26 @@ pub struct DryRun {
     warning: Option<&'static str>,
 }
 
+#[derive(Serialize, ToSchema)]
+pub struct DueFee {
+    #[schema(value_type = String)]
+    payee: AccountId,
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    amount: Amount,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct NeededApproval {
+    #[schema(value_type = Vec<String>)]
+    keys: Vec<PublicKey>,
+    /// How many of them must sign `approval_hash`.
+    threshold: u16,
+    /// Absent without the scope `read`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    rule: Option<Rule>,
+}
+
 /// Check a payment without making it
 ///
 /// It checks the request, and both accounts as far as you may read them. It promises nothing: only
@@ -114,15 +129,7 @@ pub async fn dry_run_hold(
 ) -> Result<Json<DryRun>, Problem> {
     let mut request = body.object::<NewHold>()?;
     request.id.get_or_insert_with(new_payment_id);
-    let hold = request.prepare(&caller, key).await?;
-    if let Purpose::Hold { duration_ms } = *hold.purpose()
-        && let Some(limit) = caller.client().longest_hold(hold.payment().debit).await?
-        && Duration::from_millis(duration_ms) > limit
-    {
-        let rule = format!("a hold lasts at most {} seconds", limit.as_secs());
-        return Err(Problem::new(OutcomeCode::PeriodTooLong, rule).at("seconds"));
-    }
-    check(&caller, &hold).await
+    check(&caller, &request.prepare(&caller, key).await?).await
 }
 
 /// Check a split without making it
@@ -160,7 +167,7 @@ pub async fn dry_run_refund(
 
 /// Check an exchange without making it
 ///
-/// It tells what the payer's money and policies say. It checks neither the quote nor the other accounts.
+/// It checks the payer's money, and the policies of your customers. It checks neither the quote nor the dealers.
 #[utoipa::path(post, path = "/v1/dry-runs/exchanges", tag = "exchange", params(Headers), request_body = NewExchange, responses(
     (status = 200, body = DryRun, description = "The request would be submitted."),
 ))]
@@ -182,13 +189,31 @@ pub(super) async fn check(
     submission.check_rights(caller)?;
     let (client, request) = (caller.client(), submission.request());
     let Payment { id, debit: payer, credit: payee, .. } = request.sent();
-    let prediction = Box::pin(Prediction::read(caller, request)).await?;
-    let Verdict { is_covered, refusal, rule } = match caller.require(Scope::Read) {
-        Ok(()) => Box::pin(verdict(caller, request, &prediction)).await?,
-        Err(_) => Verdict::default(),
+    let checks = Checks {
+        accounts: caller.require(Scope::Read).is_ok(),
+        merchant_orders: caller.api.policies.has_regulators(),
+        approvals: true,
     };
+    let Prediction { ruling, is_covered, refusal, rule, exceeded_period, .. } =
+        Prediction::read(&client, request, checks).await?;
+    if let Some(limit) = exceeded_period {
+        let rule = format!("a hold lasts at most {} seconds", limit.as_secs());
+        return Err(Problem::new(OutcomeCode::PeriodTooLong, rule).at("seconds"));
+    }
+    let fees = Vec::from_iter(
+        ruling.fees.iter().map(|it| DueFee { payee: it.merchant, amount: it.amount }),
+    );
+    let mut approvals = Vec::new();
+    for (id, Signers { keys, threshold, .. }) in &ruling.approvals {
+        let rule = name(caller, Some(*id)).await?;
+        approvals.push(NeededApproval { keys: keys.clone(), threshold: *threshold, rule });
+    }
     let (joint_hash, joint_expires_ms) = Box::pin(to_sign_jointly(&client, request)).await?.unzip();
-    let (approval_hash, approval_expires_ms) = prediction.to_approve(&client, request).unzip();
+    let given = request.terms().approval.as_ref().map(|it| it.expires);
+    let expires = given.or(client.joint_expiry(request)).filter(|_| !approvals.is_empty());
+    let to_approve =
+        |it| (request.approval_hash(client.cluster(), client.institution(), it), it.get());
+    let (approval_hash, approval_expires_ms) = expires.map(to_approve).unzip();
     Ok(Json(DryRun {
         id,
         payer,
@@ -200,59 +225,22 @@ pub(super) async fn check(
         joint_expires_ms,
         is_covered,
         refusal: refusal.map(OutcomeCode::as_str),
-        rule: prediction::name(caller, rule).await?,
-        fees: prediction.fees(),
-        approvals: prediction.approvals(caller).await?,
+        rule: name(caller, rule).await?,
+        fees: (!ruling.fee_sum().is_zero()).then_some(fees),
+        approvals: (!approvals.is_empty()).then_some(approvals),
         approval_hash,
         approval_expires_ms,
         warning: submission.warning(),
     }))
 }
 
-#[derive(Default)]
-struct Verdict {
-    is_covered: Option<bool>,
-    refusal: Option<OutcomeCode>,
-    rule: Option<RuleId>,
-}
-
-/// The first refusal, in the ledger's order of checks.
-async fn verdict(
-    caller: &Caller,
-    request: &Request,
-    prediction: &Prediction,
-) -> Result<Verdict, AskError> {
-    let (client, legs) = (caller.client(), request.legs().collect::<Vec<_>>());
-    let (payer, fees) = (request.sent().debit, prediction.fee_sum());
-    let is_exchange = request.terms().purpose.exchange().is_some();
-    let (mut has_amount, mut is_covered, mut has_keys) = (None, None, false);
-    if payer.class() == AccountClass::User {
-        let available = client.holds(payer, None).await?.map(|it| it.value.available);
-        let rest =
-            available.map(|it| it.minus(prediction.blocked_amount().into()).minus(request.total()));
-        has_amount = Some(rest.is_some_and(|it| !it.is_negative()));
-        is_covered = Some(rest.is_some_and(|it| !it.minus(fees.into()).is_negative()));
-        has_keys = !fees.is_zero() && client.admin().signers(payer).await?.is_some();
+/// `None` also while the HF chain does not answer.
+async fn name(caller: &Caller, id: Option<RuleId>) -> Result<Option<Rule>, AskError> {
+    let Some(id) = id.filter(|_| caller.may_learn_rules()) else { return Ok(None) };
+    match Box::pin(caller.client().compliance().name_rule(id)).await {
+        Err(AskError::Unreachable { .. }) => Ok(None),
+        read => Ok(read?.map(Rule::from)),
     }
-    let lacking =
-        |has: Option<bool>| (has == Some(false)).then_some(OutcomeCode::InsufficientFunds);
-    let of_accounts =
-        if is_exchange { None } else { Box::pin(refusal_of_accounts(&client, &legs)).await? };
-    let early = of_accounts.or(prediction.refusal_by_order()).or(lacking(has_amount));
-    let found = (early.map(|code| (code, None)))
-        .or_else(|| prediction.refusal(&client, request, has_keys))
-        .or(lacking(is_covered).map(|code| (code, None)));
-    if found.is_some() || is_exchange {
-        let (refusal, rule) = found.unzip();
-        return Ok(Verdict { is_covered, refusal, rule: rule.flatten() });
-    }
-    let hurried = client.with_deadline(CHAIN_ANSWER_TIME_MAX.min(caller.wait));
-    let refusal = match Box::pin(refusal_of_scheme(&hurried, &legs)).await {
-        // Released programs know no schemes, and payments go on while the HF chain is down.
-        Err(AskError::Refused(_) | AskError::Unreachable { .. }) => None,
-        read => read?,
-    };
-    Ok(Verdict { is_covered, refusal, rule: None })
 }
 
 /// The hash and its expiry.
@@ -273,91 +261,4 @@ async fn to_sign_jointly(
     let hash =
         |version| request.joint_hash(client.cluster(), client.institution(), version, expires);
     Ok(signers.map(|it| (hash(it.version), expires.get())))
-}
-
-/// Checks the payer and then each payee by the ledger's own rules.
-async fn refusal_of_accounts(
-    client: &Client,
-    legs: &[Payment],
-) -> Result<Option<OutcomeCode>, AskError> {
-    if legs.iter().any(|leg| leg.amount.is_zero()) {
-        return Ok(Some(OutcomeCode::AmountZero));
-    }
-    if legs.iter().any(|leg| leg.debit == leg.credit) {
-        return Ok(Some(OutcomeCode::SameAccount));
-    }
-    let charter = read_charter(client, &legs[0]).await?;
-    if charter.as_ref().is_some_and(|it| it.is_suspended(client.institution())) {
-        return Ok(Some(OutcomeCode::Unauthorized));
-    }
-    let payer = read_party(client, legs[0].debit, OutcomeCode::UnknownDebitAccount).await?;
-    if let Err(code) = payer.and_then(|payer| check_accounts(&legs[0], payer, None)) {
-        return Ok(Some(code));
-    }
-    for leg in legs {
-        let payee = read_party(client, leg.credit, OutcomeCode::UnknownCreditAccount).await?;
-        let checked = payee.and_then(|payee| check_accounts(leg, None, payee));
-        if let Err(code) = checked.and_then(|()| check_payee_is_active(leg, charter.as_ref())) {
-            return Ok(Some(code));
-        }
-    }
-    Ok(None)
-}
-
-/// Finds a wrong issuer, and an amount beyond the whole supply or headroom by the chains' last reports.
-async fn refusal_of_scheme(
-    client: &Client,
-    legs: &[Payment],
-) -> Result<Option<OutcomeCode>, AskError> {
-    let Payment { kind, asset, debit, credit, amount, .. } = legs[0];
-    let to_others = legs.iter().filter(|it| !it.debit.has_sponsor_of(it.credit));
-    let owed: Balance = to_others.map(|it| Balance::from(it.amount)).sum();
-    if owed.is_zero() && !matches!(kind, PaymentKind::Issue | PaymentKind::Redeem) {
-        return Ok(None);
-    }
-    let Some(scheme) = client.clearing().scheme(asset).await? else { return Ok(None) };
-    let exceeds = match (scheme.backing, kind) {
-        (Backing::Issuer((issuer, _)), PaymentKind::Redeem) if credit.institution() != issuer => {
-            return Ok(Some(OutcomeCode::Unauthorized));
-        }
-        (Backing::Issuer((issuer, _)), PaymentKind::Issue) if debit.institution() != issuer => {
-            return Ok(Some(OutcomeCode::Unauthorized));
-        }
-        (Backing::Issuer((_, most)), PaymentKind::Issue) => {
-            Balance::of(scheme.issued, scheme.redeemed) > Balance::of(most, amount)
-        }
-        (Backing::Agent(_), _) if !owed.is_zero() && client.access().covers(debit) => {
-            owed > headroom_of(client, asset, debit.institution()).await?.level.headroom
-        }
-        _ => false,
-    };
-    Ok((exceeds && scheme.is_enforced).then_some(OutcomeCode::NoHeadroom))
-}
-
-/// Of the chain that would execute the payment.
-async fn read_charter(client: &Client, payment: &Payment) -> Result<Option<Charter>, AskError> {
-    let user =
-        [payment.debit, payment.credit].into_iter().find(|it| it.class() == AccountClass::User);
-    let chain = user.map_or(client.genesis().hf_chain(), |user| client.chain_of(user));
-    match client.admin().charter(chain).await {
-        // Released routers and nodes know no charter.
-        Err(AskError::Refused(_)) => Ok(None),
-        read => read,
-    }
-}
-
-/// Gives `unknown` if the account does not exist, and no party if the caller may not read it.
-async fn read_party(
-    client: &Client,
-    account: AccountId,
-    unknown: OutcomeCode,
-) -> Result<Result<Option<Party>, OutcomeCode>, AskError> {
-    let found = match account.class() {
-        AccountClass::Hf => client.payable_merchant(account).await?.map(|it| (it.asset, it.status)),
-        AccountClass::User if client.access().covers(account) => {
-            client.account(account).await?.map(|it| (it.value.asset, it.value.status))
-        }
-        _ => return Ok(Ok(None)),
-    };
-    Ok(found.map(|(asset, status)| Some(Party { asset, status })).ok_or(unknown))
 }

@@ -7,6 +7,7 @@ use tributary_client::{
     PaymentId, Refundable,
 };
 use tributary_database::texts::{Description, Metadata};
+use tributary_reports::actions::prepare_refund;
 use tributary_types::Signature;
 use utoipa::ToSchema;
 
@@ -153,16 +154,9 @@ impl NewRefund {
         if let Some(given) = self.currency {
             check_currency(caller, given, found.payment.asset).await?;
         }
-        let amount = match self.amount {
-            Some(amount) => amount,
-            None => {
-                caller
-                    .client()
-                    .rest_to_refund(&found, key.as_ref().map(Text::to_key), self.id)
-                    .await?
-            }
-        };
-        let mut refund = found.refund(amount, self.refunded_before);
+        let (client, key_and_id) = (caller.client(), (key.as_ref().map(Text::to_key), self.id));
+        let mut refund =
+            prepare_refund(&client, &found, self.amount, self.refunded_before, key_and_id).await?;
         if self.reference.is_some() {
             refund = refund.with_reference(reference(self.reference.as_ref()));
         }

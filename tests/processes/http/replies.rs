@@ -259,6 +259,48 @@ fn a_key_without_the_scope_read_learns_no_balance(api: &Api) {
 }
 
 #[test]
+fn both_dry_runs_predict_what_the_ledger_says() {
+    let (api, cluster) = super::market();
+    let rules = "[[rule]]\nname = 'fee'\nwhen.currency = 'GBP'\nthen.fee = { to = 'shop', fixed = '0.25' }\n\
+        [[rule]]\nname = 'cap'\nwhen = { currency = 'GBP', amount_above = '99.95' }\nthen = 'refuse'";
+    let file = cluster.path().with_file_name("wallet.toml");
+    std::fs::write(&file, rules).unwrap();
+    cluster.run(&["policy", "publish", file.to_str().unwrap()]);
+    cluster.run(&["policy", "release", "wallet@1"]);
+    cluster.run(&["merchants", "freeze", "platform"]);
+    for (payee, amount, fee_max, policies, refusal) in [
+        ("platform", 100, "25", "allowed", Some("credit_account_frozen")),
+        ("shop", 10_001, "25", "policy_refused", Some("insufficient_funds")),
+        ("shop", 10_000, "25", "policy_refused", Some("policy_refused")),
+        ("shop", 9_976, "25", "allowed", Some("insufficient_funds")),
+        ("shop", 200, "24", "fee_above_maximum", Some("fee_above_maximum")),
+        ("shop", 300, "25", "allowed", None),
+    ] {
+        let line = format!("pay ann {payee} {amount} --fee-max {fee_max} --dry-run --output json");
+        let output = cluster.run_raw(&line.split(' ').collect::<Vec<_>>());
+        let said: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(
+            json!([said["policies"], said["refusal"]]),
+            json!([policies, refusal]),
+            "{line}"
+        );
+        assert_eq!(output.status.code(), Some(refusal.is_some().into()), "{line}");
+        let request = with(payment(amount), &json!({"payee": payee, "fee_max": fee_max}));
+        api.post("/v1/dry-runs", &line, &request).is(200, &json!({"refusal": refusal}));
+        let paid = api.pay(&line, &request).json;
+        assert_eq!(
+            paid["code"].as_str().or(paid["status"].as_str()),
+            refusal.or(Some("committed"))
+        );
+    }
+    // A capture needs no available money.
+    let hold = cluster.json(&["holds", "create", "ann", "shop", "90.00"]);
+    let capture = format!("holds capture {} --dry-run", hold["id"].as_str().unwrap());
+    cluster.says(&capture, 0, &["allowed"]);
+    cluster.says("pay ann shop 90.00 --dry-run", 1, &["insufficient_funds 90.00 GBP"]);
+}
+
+#[test]
 fn a_dry_run_tells_of_a_suspension() {
     let cluster = Cluster::up(&[
         "--chains",

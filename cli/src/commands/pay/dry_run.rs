@@ -1,11 +1,12 @@
-//! `--dry-run`: what the policies would say about a payment, hold, split or exchange now.
+//! `--dry-run`: prints what the ledger would say about a payment, hold, split or exchange now.
 
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, anyhow};
 use serde_json::{Value, json};
 use tributary_client::compliance::{NamedRule, RuleId, Ruling};
-use tributary_client::{AccountId, Amount, AssetId, Client, OutcomeCode, Payment, Request};
+use tributary_client::{AssetId, Client, OutcomeCode, Payment};
+use tributary_reports::actions::{Checks, Prediction};
 
 use super::exchange::Amounts;
 use super::submission::{Prepared, Submission};
@@ -24,7 +25,7 @@ struct Demands {
 }
 
 impl Submission<'_> {
-    /// The exit code is 1 if a rule refuses, or if the fees are above the maximum.
+    /// The exit code is 1 if the request would be refused. A dry run collects no approvals, so it only lists them.
     pub(super) async fn dry_run(
         &self,
         prepare: impl AsyncFnOnce(&Client) -> Result<Prepared>,
@@ -38,61 +39,56 @@ impl Submission<'_> {
     }
 
     async fn predict(&self, client: &Client, prepared: Prepared) -> Result<ExitCode> {
-        let request = &prepared.request;
-        let Payment { debit, credit, asset, amount, .. } = request.sent();
+        let request = &self.with_fee_max(client, prepared.request.clone()).await?;
+        let Payment { asset, amount, .. } = request.sent();
         let exchange = Amounts::of_request(client, request);
         let total = if exchange.is_some() { amount.into() } else { request.total() };
-        let (mut ruling, mut code) =
-            (ruling_on(client, debit, request).await?, OutcomeCode::PolicyRefused);
-        if ruling.refusal.is_none() && credit.is_user() {
-            (ruling.refusal, code) = (
-                ruling_on(client, credit, request).await?.refusal,
-                OutcomeCode::CreditAccountFrozen,
-            );
-        }
-        let (mut rule, mut refusal) = (None, None);
-        if let Some(id) = ruling.refusal {
-            let named = name(client, id).await?;
-            (rule, refusal, ruling) =
-                (Some(rule_json(&named)), Some((code, named.reason(code))), Ruling::default());
-        }
+        let checks = Checks { accounts: true, merchant_orders: true, approvals: false };
+        let found = Prediction::read(client, request, checks).await?;
+        let (by_policy, rule) = found.policy_refusal.unzip();
+        let (rule, ruling) = match rule.flatten() {
+            Some(id) => (Some(name(client, id).await?), Ruling::default()),
+            None => (None, found.ruling),
+        };
         let Demands { mut lines, fees, approvals } = self.demands(client, &ruling, asset).await?;
         let sum = ruling.fee_sum();
-        if !sum.is_zero() && self.agreed_fee(client, request).await?.is_some_and(|most| sum > most)
-        {
-            let reason = format!("the payer has not agreed to the fees: give --fee-max {sum}");
-            refusal = Some((OutcomeCode::FeeAboveMaximum, reason));
-        }
-        let verdict = match &refusal {
-            Some((code, _)) => code.as_str(),
-            None if approvals.is_empty() => "allowed",
-            None => "needs_approval",
-        };
+        let reason = found.refusal.map(|code| match (code, found.rule.and(rule.as_ref())) {
+            (_, Some(rule)) => rule.reason(code),
+            (OutcomeCode::FeeAboveMaximum, _) => {
+                format!("the payer has not agreed to the fees: give --fee-max {sum}")
+            }
+            _ => code.reason().to_owned(),
+        });
+        let unrefused = if approvals.is_empty() { "allowed" } else { "needs_approval" };
+        let verdict = by_policy.map_or(unrefused, OutcomeCode::as_str);
+        let (refusal, rule) =
+            (found.refusal.map(OutcomeCode::as_str), rule.as_ref().map(rule_json));
+        let result = refusal.unwrap_or(unrefused);
         let [payer, payee] = match exchange {
             // A quote has only the ids.
             Some(_) => prepared.read_names(client, self.root).await?,
             None => [prepared.payer, prepared.payees.join(",")],
         };
         let code = currency(client, asset);
-        let reason = refusal.map(|it| it.1);
         let mut document = json!({
             "submitted": false, "policies": verdict, "amount": total, "fee": sum,
             "currency": code, "payer": payer, "payee": payee, "reason": reason, "rule": rule,
-            "fees": fees, "approvals": approvals,
+            "fees": fees, "approvals": approvals, "refusal": refusal, "result": result,
         });
         if let Some(exchange) = exchange {
             document["exchange"] = exchange.json();
             lines.insert(0, exchange.sentence(&payer, &payee));
         }
-        let mut rows = Rows::new(&["policies", "amount", "fee", "currency", "payer", "payee"])
-            .in_table(&["policies", "amount", "fee", "payer", "payee"]);
+        let mut rows =
+            Rows::new(&["policies", "amount", "fee", "currency", "payer", "payee", "result"])
+                .in_table(&["result", "amount", "fee", "payer", "payee"]);
         let (amount, fee) = (client.money(total, asset), client.money(sum, asset));
-        rows.push(cells![verdict, amount, fee, code, payer, payee]);
+        rows.push(cells![verdict, amount, fee, code, payer, payee, result]);
         print(self.format, &rows, &document)?;
         lines.iter().filter(|_| self.format == Format::Table).for_each(|line| tell(line));
         reason.iter().for_each(|reason| tell(&format!("It would not be accepted: {reason}.")));
         tell(
-            "Nothing was submitted. A dry run checks the policies of your accounts, and nothing else.",
+            "Nothing was submitted. A dry run does not check a merchant's funds, a quote, or what is left to capture or refund.",
         );
         Ok(if reason.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
@@ -118,21 +114,6 @@ impl Submission<'_> {
         }
         Ok(Demands { lines, fees, approvals })
     }
-
-    /// `None` if the payer pays any fee.
-    async fn agreed_fee(&self, client: &Client, request: &Request) -> Result<Option<Amount>> {
-        Ok(match self.fee_max(client, request).await? {
-            None => client.admin().signers(request.sent().debit).await?.map(|_| Amount::ZERO),
-            given => given,
-        })
-    }
-}
-
-async fn ruling_on(client: &Client, account: AccountId, request: &Request) -> Result<Ruling> {
-    if !client.access().covers(account) {
-        return Ok(Ruling::default());
-    }
-    Ok(client.compliance().ruling(account, request).await?.unwrap_or_default())
 }
 
 async fn name(client: &Client, id: RuleId) -> Result<NamedRule> {

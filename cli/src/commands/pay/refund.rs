@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use tributary_client::market::Offer;
 use tributary_client::{Amount, AmountText, AssetId, Client};
+use tributary_reports::actions::prepare_refund;
 
 use super::exchange_back::{self, ExchangeBack, RefundedBefore};
 use super::related::Leg;
@@ -74,13 +75,11 @@ async fn prepare(client: &Client, root: &Path, arguments: &RefundArguments) -> R
     }
     let paid = found.payment;
     let (amount, before) = arguments.amounts(client, paid.asset).await?;
-    let amount = match amount {
-        Some(amount) => amount,
-        None => client.rest_to_refund(&found, options.key, options.id).await?,
-    };
+    let refund = prepare_refund(client, &found, amount, before, (options.key, options.id)).await?;
     let mut labels = HurriedLabels::new(client, root);
-    let mut prepared = Prepared::labelled(&mut labels, found.refund(amount, before)).await;
-    prepared.rest = (arguments.amount.is_none() && amount == paid.amount).then(|| found.rest());
+    let mut prepared = Prepared::labelled(&mut labels, refund).await;
+    let is_whole = prepared.request.payment().amount == paid.amount;
+    prepared.rest = (amount.is_none() && is_whole).then(|| found.rest());
     for leg in client.other_legs(&found).await? {
         let (payee, amount) = (labels.of(leg.credit).await, client.money(leg.amount, leg.asset));
         prepared.other_legs.push(Leg { id: leg.id, payee, amount });

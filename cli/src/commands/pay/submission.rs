@@ -56,7 +56,7 @@ pub struct SubmitOptions {
     pub fee_max: Option<AmountText>,
     #[command(flatten)]
     pub approvals: ApprovalOptions,
-    /// Submit nothing, and show what the policies would say: fees, approvals, or the rule that refuses.
+    /// Submit nothing, and show the fees, the needed approvals, or why it would be refused.
     #[arg(long)]
     pub dry_run: bool,
 }

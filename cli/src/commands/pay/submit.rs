@@ -5,10 +5,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Result;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use tributary_client::{
-    Amount, Client, DocumentFingerprint, Done, OutcomeCode, PayError, Request, new_payment_id,
-};
+use tokio::time::{Instant, sleep_until, timeout_at};
+use tributary_client::{Client, DocumentFingerprint, Done, PayError, Request, new_payment_id};
+use tributary_reports::actions::submit;
 use tributary_service::with_causes;
 
 use super::report::Report;
@@ -20,7 +19,6 @@ use crate::signals::stop_signal;
 
 /// How long an exchange waits for the floats that its first attempt has made the chain ask for.
 const FLOAT_WAIT: Duration = Duration::from_secs(10);
-const FLOAT_POLL: Duration = Duration::from_millis(200);
 
 impl Submission<'_> {
     /// Submits what `prepare` makes, and prints the outcome, also if it is unknown.
@@ -104,9 +102,7 @@ impl Submission<'_> {
         if let Some(document) = document {
             request = request.with_document(document);
         }
-        if let Some(most) = self.fee_max(client, &request).await? {
-            request = request.with_fee_max(most);
-        }
+        let request = self.with_fee_max(client, request).await?;
         // Both files are written before either is found incomplete, so their signers need not take turns.
         let approval = self.options.approvals.approve_payment(client, self.root, &request).await;
         let request = self.options.signatures.sign_payment(client, self.root, request).await?;
@@ -116,27 +112,15 @@ impl Submission<'_> {
         })
     }
 
-    pub(super) async fn fee_max(
-        &self,
-        client: &Client,
-        request: &Request,
-    ) -> Result<Option<Amount>> {
-        let Some(text) = &self.options.fee_max else { return Ok(None) };
-        crate::commands::amount(client, text, request.sent().asset).await.map(Some)
+    pub(super) async fn with_fee_max(&self, client: &Client, request: Request) -> Result<Request> {
+        let Some(text) = &self.options.fee_max else { return Ok(request) };
+        let most = crate::commands::amount(client, text, request.sent().asset).await?;
+        Ok(request.with_fee_max(most))
     }
 }
 
 async fn send(client: &Client, request: &Request, deadline: Instant) -> Result<Done, PayError> {
-    let last_try = Instant::now() + FLOAT_WAIT.min(client.deadline() / 2);
-    loop {
-        match Box::pin(client.with_deadline(deadline - Instant::now()).send(request)).await {
-            Err(PayError::NotAccepted { outcome: Some(outcome), .. })
-                if outcome.receipt.code == OutcomeCode::FloatTooLow
-                    && Instant::now() < last_try =>
-            {
-                sleep(FLOAT_POLL).await;
-            }
-            result => return result,
-        }
-    }
+    let float_wait = FLOAT_WAIT.min(client.deadline() / 2);
+    let result = Box::pin(submit(client, request, deadline, float_wait, Duration::ZERO)).await;
+    Box::pin(client.conclude(request, result.map_err(|it| it.error), deadline)).await
 }

@@ -1,0 +1,63 @@
+//! The steps of moving money that the command line and the gateway share. They check no API key and print nothing.
+
+mod prediction;
+mod refusals;
+
+use std::slice::from_ref;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use tributary_client::{
+    Amount, AskError, Client, Key, OutcomeCode, PaymentId, Refundable, Request, ResultWithCause,
+};
+
+pub use self::prediction::{Checks, Prediction};
+
+/// The pause before each retry after `float_too_low`.
+pub const FLOAT_PAUSE: Duration = Duration::from_millis(200);
+
+/// Submits one request, and retries it for `float_wait` while its chain fetches a float.
+/// A retry waits for its answer until `deadline`, but at least for `retry_time_min`.
+pub async fn submit(
+    client: &Client,
+    request: &Request,
+    deadline: Instant,
+    float_wait: Duration,
+    retry_time_min: Duration,
+) -> ResultWithCause {
+    let (mut client, end) = (client.clone(), deadline.min(Instant::now() + float_wait));
+    let mut may_execute = None;
+    loop {
+        let result = client.submit_with_causes(from_ref(request)).await.remove(0);
+        // A validator can still execute an earlier attempt, whatever kept this one from its chain.
+        let result = match (result, may_execute.take()) {
+            (Err(failure), Some(earlier)) if failure.passing_cause.is_none() => {
+                return Err(earlier);
+            }
+            (result, _) => result,
+        };
+        let code = result.as_ref().map_or_else(|it| it.code(), |it| Some(it.receipt.code));
+        if code != Some(OutcomeCode::FloatTooLow) || Instant::now() + FLOAT_PAUSE >= end {
+            return result;
+        }
+        may_execute = result.err();
+        sleep(FLOAT_PAUSE).await;
+        let left = deadline.saturating_duration_since(Instant::now());
+        client = client.with_deadline(left.max(retry_time_min));
+    }
+}
+
+/// Without `amount` it refunds the rest. A retry under the same key or id gets the amount of the first request.
+pub async fn prepare_refund(
+    client: &Client,
+    of: &Refundable,
+    amount: Option<Amount>,
+    refunded_before: Option<Amount>,
+    (key, id): (Option<Key>, Option<PaymentId>),
+) -> Result<Request, AskError> {
+    let amount = match amount {
+        Some(amount) => amount,
+        None => client.rest_to_refund(of, key, id).await?,
+    };
+    Ok(of.refund(amount, refunded_before))
+}
