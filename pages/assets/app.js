@@ -144,6 +144,10 @@ for (const zone of [`time_zone=${timeZone}`, `zone=${-new Date().getTimezoneOffs
   hasNews ||= !document.cookie.split("; ").includes(zone);
   document.cookie = `${zone}; Path=/app; Max-Age=31536000; SameSite=Lax`;
 }
+// On a phone, menus scroll sideways.
+for (const link of document.querySelectorAll("nav > [aria-current]")) {
+  link.parentNode.scrollLeft = link.offsetLeft - (innerWidth - link.offsetWidth) / 2;
+}
 lastFetch = Date.now();
 takeKey();
 localize(document);

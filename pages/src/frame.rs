@@ -51,6 +51,9 @@ pub enum Part {
     People,
 }
 
+/// A part with its address and name.
+type Link = (Part, &'static str, &'static str);
+
 /// When the script fetches a page again.
 #[derive(Clone, Copy)]
 pub enum Live {
@@ -79,9 +82,11 @@ impl Page<'_> {
                 table,
             ));
         }
+        let is_in_menu = |it: &Link| it.0 == self.part || visit.site.features.is_used(it.0);
+        let (menu, unused): (Vec<_>, Vec<_>) = self.parts(visit).into_iter().partition(is_in_menu);
         let body = html! {
             a.skip href="#main" { "Skip to the content" }
-            (self.header(visit))
+            (self.header(visit, menu))
             p.notice #stale role="status" {}
             p.notice #missing aria-live="polite" { @if visit.lacks_texts.load(Ordering::Relaxed) || visit.lacks_names() {
                 "The database does not answer, so names, long order numbers and descriptions are missing. All amounts are right."
@@ -92,12 +97,16 @@ impl Page<'_> {
                 @if let Some(name) = visit.caller.person() { span { "Signed in as " bdi { (name) } } }
                 button.link #pause type="button" hidden { "Pause updates" }
                 @if self.csv.is_some() { a href=(visit.with("format", "csv")) { "Download as CSV" } }
+                @if !unused.is_empty() { nav.actions aria-label="Not in use" {
+                    "Not in use:" @for (_, href, name) in unused { a href=(href) { (name) } }
+                } }
             }
         };
         Ok(document(self.title, self.live, &body).into_response())
     }
 
-    fn header(&self, visit: &Visit) -> Markup {
+    /// The parts that the reader may open.
+    fn parts(&self, visit: &Visit) -> Vec<Link> {
         let parts = [
             (Part::Cluster, "/app/cluster", "Cluster"),
             (Part::Merchants, "/app/merchants", "Merchants"),
@@ -120,7 +129,10 @@ impl Page<'_> {
             Part::Policies => visit.require(Scope::Compliance).is_ok(),
             _ => visit.require(Scope::Read).is_ok(),
         };
-        let parts: Vec<_> = parts.into_iter().filter(|it| is_shown(it.0)).collect();
+        parts.into_iter().filter(|it| is_shown(it.0)).collect()
+    }
+
+    fn header(&self, visit: &Visit, parts: Vec<Link>) -> Markup {
         html! { header {
             (brand())
             @if !parts.is_empty() {

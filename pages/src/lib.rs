@@ -32,6 +32,7 @@ mod act;
 mod cell;
 mod chart;
 mod download;
+mod features;
 mod frame;
 mod names;
 mod table;

@@ -18,6 +18,7 @@ use tributary_gateway::sessions::cookie;
 use tributary_gateway::{Api, Caller, GatewaySettings, Place, Problem};
 use tributary_reports::times::Zone;
 
+use crate::features::Features;
 use crate::frame;
 use crate::merchant::takings::AllTakings;
 use crate::names::{KnownNames, Names};
@@ -29,6 +30,7 @@ pub const READ_WAIT: Duration = Duration::from_secs(2);
 /// What all requests share.
 pub struct Site {
     pub api: Arc<Api>,
+    pub features: Features,
     pub names: Names,
     pub takings: AllTakings,
     pub watch: Arc<Watch>,
@@ -61,17 +63,20 @@ impl Site {
     pub fn start(api: &Arc<Api>, settings: &GatewaySettings) -> Arc<Self> {
         let watch = Watch::new(&api.client, settings.topology.clone());
         let (watching, stopped) = (Arc::clone(&watch).run(), api.stopped());
-        tokio::spawn(async {
-            tokio::select! { () = watching => {}, () = stopped => {} }
-        });
-        let names = Names::new(api);
-        Arc::new(Self {
+        let site = Arc::new(Self {
             api: Arc::clone(api),
-            names,
+            features: Features::default(),
+            names: Names::new(api),
             takings: AllTakings::default(),
             watch,
             governing_key: settings.governing_key.clone(),
-        })
+        });
+        let (shared, fetches_alerts) = (Arc::clone(&site), settings.alerts.is_some());
+        tokio::spawn(async move {
+            let features = shared.features.watch(&shared.api, fetches_alerts);
+            tokio::select! { () = watching => {}, () = features => {}, () = stopped => {} }
+        });
+        site
     }
 }
 

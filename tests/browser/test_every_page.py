@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 from playwright.sync_api import expect
 
 from demo import Demo
+from looking import look_at, rows, search
 
 SOURCE = Path(__file__).parents[2] / "pages/src"
 ALERT_WAIT_MS = 120_000
@@ -96,6 +97,24 @@ class EveryPage(unittest.TestCase):
                     form.get_by_role("button", name="Send").click()
                 self.assertEqual(sent.value.headers["content-type"], f"application/{media_type}")
                 expect(form.locator("pre")).to_have_text(re.compile(f"^{status} "))
+
+    def test_the_menu_is_short_and_a_phone_finds_and_shows_payments(self) -> None:
+        self.bank.run("pay", "ann", "shop", "1.00")
+        phone = {"width": 375, "height": 667}
+        with self.bank.visit(self.bank.api_key, "/app/merchants", viewport=phone) as page:
+            expect(page.get_by_label("Not in use").get_by_role("link")).to_have_text(["Charter"])
+            expect(page.locator("header nav")).to_contain_text("ScreeningAlertsExplorerPolicies")
+            page.get_by_role("link", name="Charter").click()
+            expect(page.locator("main .command").first).to_contain_text("tributary")
+            for text, name in [("SHO", "shop"), ("nn", "ann")]:
+                page.wait_for_load_state()
+                search(page, text)
+                expect(rows(page, "Places").first).to_contain_text(name)
+            for path in ["merchants", "customers", "payments", "merchants/shop/payments"]:
+                page.goto(f"/app/{path}")
+                box = page.locator(".facts, .table, .empty").first.bounding_box()
+                self.assertTrue(box and box["y"] < phone["height"] / 2, (path, box))
+            look_at(page, "short-menu")
 
     def test_each_route_opens_without_an_error(self) -> None:
         left = {it: re.sub(r"{\w+}", "[^/]+", it) for it in declared_routes()}

@@ -1,6 +1,6 @@
 //! One search for everything that a page prints.
 //!
-//! Ids, names, numbers and whole references are looked up. Amounts, hashes and parts of texts are
+//! Ids, parts of names, numbers and whole references are looked up. Amounts, hashes and parts of texts are
 //! searched among the newest payments and blocks, and the page says so.
 
 use std::cmp::Reverse;
@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use axum::response::{IntoResponse, Redirect};
 use futures_util::future::join_all;
 use maud::html;
+use tokio::time::timeout;
 use tributary_client::{
     AccountClass, AccountId, AmountText, AskError, BlockHeight, BlocksFrom, ChainId, Client, Hash,
     HistoryEntry, PAGE_BLOCKS_MAX, Payment, PaymentId, Position, Reference, WantedRows,
@@ -16,6 +17,7 @@ use tributary_client::{
 use tributary_database::index::{Coverage, Filter, Status};
 use tributary_gateway::Account;
 use tributary_gateway::limits::TEXT_CHARACTERS_MAX;
+use tributary_gateway::onboarding::list_customers;
 
 use super::list::payments;
 use super::{records, show};
@@ -24,10 +26,10 @@ use crate::clearing::wires;
 use crate::frame::Live;
 use crate::orders::{self, list as indexed};
 use crate::table::Table;
-use crate::visit::{Failure, Outcome, Visit, encoded};
+use crate::visit::{Failure, Outcome, READ_WAIT, Visit, encoded};
 
 const PAGE_PAYMENTS: usize = 50;
-const DISPLAY_NAMES_MAX: usize = 20;
+const NAMES_MAX: usize = 20;
 /// How many payments of each chain are looked at: for a search, and for a list of the newest.
 const MANY_ENTRIES: usize = 20_000;
 pub const FEW_ENTRIES: usize = 1_000;
@@ -83,7 +85,7 @@ async fn named(visit: &Visit, text: &str) -> Vec<AccountId> {
     if own.is_some() && !visit.site.api.sees_customers(own).await.is_ok_and(|it| it) {
         return Vec::new();
     }
-    let mut names = visit.site.names.displayed_as(&text.to_lowercase(), DISPLAY_NAMES_MAX).await;
+    let mut names = visit.site.names.displayed_as(&text.to_lowercase(), NAMES_MAX).await;
     names.extend(match text.parse() {
         Ok(Account::Name(name)) if !names.contains(&name) => Some(name),
         _ => None,
@@ -106,6 +108,23 @@ async fn named(visit: &Visit, text: &str) -> Vec<AccountId> {
     all
 }
 
+/// The first merchants and customers whose name contains the text, and whether these are known to be all.
+async fn partly_named(visit: &Visit, lowercase: &str) -> (Vec<AccountId>, bool) {
+    let (merchants, customers) = tokio::join!(
+        timeout(READ_WAIT, visit.client.merchant_profiles()),
+        timeout(READ_WAIT, list_customers(&visit.caller, Some(lowercase), None, NAMES_MAX))
+    );
+    let (merchants, customers) =
+        (merchants.ok().and_then(Result::ok), customers.ok().and_then(Result::ok));
+    let fitting = merchants.iter().flatten().filter(|it| {
+        visit.may_read(it.account) && it.name.to_string().to_lowercase().contains(lowercase)
+    });
+    let mut found: Vec<_> = fitting.map(|it| it.account).take(NAMES_MAX).collect();
+    let has_all_merchants = merchants.is_some() && found.len() < NAMES_MAX;
+    found.extend(customers.iter().flat_map(|it| &it.data).map(|it| it.id));
+    (found, has_all_merchants && customers.is_some_and(|it| it.next.is_none()))
+}
+
 pub async fn page(visit: Visit) -> Outcome {
     let text = visit.text("q").ok_or_else(|| Failure::wrong("Type what you are looking for."))?;
     if text.chars().count() > TEXT_CHARACTERS_MAX {
@@ -124,15 +143,18 @@ pub async fn page(visit: Visit) -> Outcome {
     }
     let (words, mut places) =
         (Words::new(&visit, &text).await, Table::new("Places", &["Found", "It is"]));
-    for account in &words.accounts {
-        let what = if account.class() == AccountClass::Hf { "a merchant" } else { "a customer" };
-        places.push([visit.account(*account).await, cell::text(what)]);
-    }
-    let (others, records, wires) = tokio::join!(
+    let ((similar, has_all_names), others, records, wires) = tokio::join!(
+        Box::pin(partly_named(&visit, &words.lowercase)),
         other_places(&visit, &words.lowercase),
         records::search(&visit, &text),
         wires::search(&visit, &text)
     );
+    visit.learn_names(&similar).await;
+    let similar = Vec::from_iter(similar.iter().filter(|it| !words.accounts.contains(it)));
+    for account in words.accounts.iter().chain(similar) {
+        let what = if account.class() == AccountClass::Hf { "a merchant" } else { "a customer" };
+        places.push([visit.account(*account).await, cell::text(what)]);
+    }
     wires.iter().flatten().for_each(|row| places.push(row.clone()));
     for link in records.iter().flatten() {
         places.push([link.clone(), cell::text("a record")]);
@@ -146,6 +168,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Search for “" (text) "”" }
         @if !places.is_empty() { section { (places) } }
+        @if !has_all_names { p.quiet { "More accounts may have this text in their name." } }
         @if wires.is_err() { p.quiet { "Wires were not searched, because the HF chain does not answer." } }
         @if records.is_err() { p.quiet { "The records could not be searched." } }
         section {

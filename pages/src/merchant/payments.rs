@@ -156,13 +156,18 @@ fn period(visit: &Visit) -> Outcome<std::ops::Range<TimeMs>> {
 fn filters(visit: &Visit, has_kinds: bool) -> Markup {
     html! { form.filters action=(visit.uri.path()) {
         label.grow { "Order, customer, amount or id" input type="search" name="q" maxlength="255" value=[visit.text("q")]; }
-        @if has_kinds { label { "Kind" select name="kind" {
-            option value="" { "all" }
-            @for kind in KINDS.map(movement_word) { option selected[visit.text("kind").as_deref() == Some(kind)] { (kind) } }
-        } } }
-        label { "From" input type="date" name="from" value=[visit.text("from")]; }
-        label { "To" input type="date" name="to" value=[visit.text("to")]; }
         button { "Filter" }
+        details open[["kind", "from", "to"].iter().any(|it| visit.text(it).is_some())] {
+            summary { "More filters" }
+            div.filters {
+                @if has_kinds { label { "Kind" select name="kind" {
+                    option value="" { "all" }
+                    @for kind in KINDS.map(movement_word) { option selected[visit.text("kind").as_deref() == Some(kind)] { (kind) } }
+                } } }
+                label { "From" input type="date" name="from" value=[visit.text("from")]; }
+                label { "To" input type="date" name="to" value=[visit.text("to")]; }
+            }
+        }
     } }
 }
 
