@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tributary_client::{
-    Amount, Key, Link, OutcomeCode, PayError, PaymentDraft, Request, wall_clock,
+    Amount, Key, Link, OutcomeCode, PayError, PaymentDraft, Request, new_payment_id, wall_clock,
 };
 use tributary_objects::{Location, ObjectStore};
 use tributary_warehouse::Warehouse;
@@ -151,7 +151,8 @@ async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do()
     }
     let refused: Vec<_> = race.join_all().await.into_iter().filter(|it| it.0.is_err()).collect();
     assert_eq!(refused.len(), 13);
-    let replay = client.send(&refused[0].1).await;
+    let retry = refused[0].1.clone();
+    let replay = client.send(&retry).await;
     for result in refused.into_iter().map(|it| it.0).chain([replay]) {
         let Err(PayError::Refused { code, reason, .. }) = result else { panic!("{result:?}") };
         assert_eq!(code, OutcomeCode::PolicyRefused);
@@ -168,6 +169,9 @@ async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do()
     for (slot, chain) in moves {
         cluster.says(&format!("chain move --slots {slot} --to {chain}"), 0, &[]);
     }
+    let retried = client.send(retry.with_id(new_payment_id())).await;
+    let Err(PayError::Refused { outcome, reason, .. }) = &retried else { panic!("{retried:?}") };
+    assert!(outcome.receipt.replay && reason.contains("\"daily\""), "{retried:?}");
     cluster.says("pay ann shop=6.00,cafe=5.00", 1, &["the rule \"daily\" of limits@1"]);
     cluster.says("holds create ann shop 10.00 --fee-max 0.24", 1, &["--fee-max 25"]);
     cluster.says("holds create ann shop 10.00 --fee-max 0.25", 0, &["0.25 GBP to shop"]);
