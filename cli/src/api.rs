@@ -10,35 +10,31 @@ use tributary_gateway::settings::{
 };
 use tributary_objects::Location;
 
-use crate::api_keys::KeysCommand;
 use crate::cluster::layout::Layout;
 
 #[derive(Debug, Subcommand)]
 pub enum ApiCommand {
-    /// Serve the API and the pages until Ctrl-C. As a service, use `run gateway`.
+    /// Serve the API and the dashboard until Ctrl-C. As a service, use `run gateway`.
     Serve(ServeArguments),
-    /// List the API keys, create one, or revoke one.
-    #[command(subcommand)]
-    Keys(KeysCommand),
     /// Write the API's description in OpenAPI 3.1.
     Openapi,
 }
 
 #[derive(Debug, Args)]
 pub struct ServeArguments {
-    /// Any other than a loopback address needs --certificate and --key.
+    /// Any other than a loopback address needs --certificate and --tls-key-file.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8080")]
     listen: SocketAddr,
     /// The certificate chain for HTTPS, in PEM.
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
     /// Its private key, in PEM.
-    #[arg(long, value_name = "FILE", requires = "certificate")]
+    #[arg(long = "tls-key-file", alias = "key", value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
     /// Let webhooks reach this network, such as 127.0.0.0/8, beside public addresses.
     #[arg(long, value_name = "NETWORK")]
     allow_webhooks: Vec<IpNet>,
-    /// Let API keys with the scope govern propose and vote on the pages, with this governing key.
+    /// Let API keys with the scope govern propose and vote on the dashboard, with this governing key.
     #[arg(long, value_name = "FILE")]
     governing_key: Option<PathBuf>,
     /// Fetch alerts from this directory or bucket. By default from DIR/alerts, if that exists.
@@ -59,7 +55,7 @@ pub struct ServeArguments {
     /// Neither write nor read the index of payments.
     #[arg(long)]
     no_index: bool,
-    /// Serve the HTTP API without the pages.
+    /// Serve the HTTP API without the dashboard.
     #[arg(long)]
     pub no_pages: bool,
 }

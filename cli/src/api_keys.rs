@@ -1,4 +1,4 @@
-//! `api keys`: lists, creates and revokes the keys of the HTTP API.
+//! `api-keys`: lists, creates and revokes the keys of the HTTP API.
 
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
@@ -21,6 +21,11 @@ use crate::output::{self, Format, Rows, print_line};
 pub enum KeysCommand {
     /// List the keys with their rights.
     List,
+    /// Show one key's rights.
+    Show {
+        /// Its id, or the key itself.
+        id: String,
+    },
     /// Create a key, and print it. It cannot be shown again.
     Create(CreateArguments),
     /// Revoke a key. Every gateway refuses it within seconds.
@@ -60,7 +65,8 @@ pub async fn run(root: &Path, command: KeysCommand, format: Format) -> Result<()
     let database = crate::database::open(root)?;
     let store = KeyStore::new(&database, &layout.api_keys());
     match command {
-        KeysCommand::List => list(&store.list().await?, format),
+        KeysCommand::List => list(&store.list().await?, None, format),
+        KeysCommand::Show { id } => list(&store.list().await?, Some(id_of(&id)?), format),
         KeysCommand::Create(arguments) => create(root, &store, arguments, format).await,
         KeysCommand::Revoke { key, end_webhooks, keep_webhooks } => {
             let id = id_of(&key)?;
@@ -131,14 +137,14 @@ async fn offer_to_end(database: &Database, directory: &Path, id: &str) -> Result
         tell(&format!("Its webhook {} still sends events to {}", webhook.id, webhook.url));
     }
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-        tell(&format!("To end them: tributary api keys revoke {id} --end-webhooks"));
+        tell(&format!("To end them: tributary api-keys revoke {id} --end-webhooks"));
         return Ok(false);
     }
     tell("Type yes to end them too.");
     Ok(io::stdin().lines().next().transpose()?.is_some_and(|it| it.trim() == "yes"))
 }
 
-fn list(keys: &[ApiKey], format: Format) -> Result<()> {
+fn list(keys: &[ApiKey], wanted: Option<&str>, format: Format) -> Result<()> {
     let mut rows = Rows::new(&["id", "name", "rights", "created"]);
     for key in keys {
         let mut rights = match &key.rights {
@@ -155,7 +161,8 @@ fn list(keys: &[ApiKey], format: Format) -> Result<()> {
         );
         rows.push(vec![key.id.clone(), key.name.clone(), rights, crate::times::iso(key.created)]);
     }
-    output::print(format, &rows, &keys.iter().map(as_json).collect::<Vec<_>>())
+    let documents: Vec<_> = keys.iter().map(as_json).collect();
+    output::print_all_or_one(format, rows, &documents, &["id"], wanted)
 }
 
 fn as_json(key: &ApiKey) -> Value {

@@ -57,9 +57,12 @@ use crate::records::RecordsCommand;
 use crate::run::Role;
 use crate::status::StatusArguments;
 use crate::warehouse::WarehouseArguments;
+use crate::webhooks::WebhooksCommand;
 use crate::{help, old_forms};
 
-/// Tributary: payments over parallel chains, settled into one balance.
+const GLOBAL_HEADING: &str = "Global options";
+
+/// Tributary: a sharded payment settlement cluster.
 ///
 /// Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or
 /// failed. 2: wrong usage. 3: the outcome is unknown.
@@ -69,10 +72,12 @@ use crate::{help, old_forms};
 pub struct Arguments {
     /// Directory of the cluster to talk to. On a deployed machine, /etc/tributary by default.
     #[arg(long, global = true, env = "TRIBUTARY_CLUSTER", value_name = "DIR")]
+    #[arg(help_heading = GLOBAL_HEADING)]
     pub cluster: Option<PathBuf>,
 
     /// Read from the topology's first observer, or the named one, and not from the validators.
     #[arg(long, global = true, value_name = "NAME", num_args = 0..=1, require_equals = true)]
+    #[arg(help_heading = GLOBAL_HEADING)]
     pub observer: Option<Option<String>>,
 
     /// How results are written.
@@ -82,7 +87,8 @@ pub struct Arguments {
         value_enum,
         ignore_case = true,
         alias = "format",
-        default_value = "table"
+        default_value = "table",
+        help_heading = GLOBAL_HEADING
     )]
     pub output: Format,
 
@@ -93,12 +99,19 @@ pub struct Arguments {
 impl Arguments {
     /// The listed commands, from which help, manual pages and completions are made.
     pub fn program() -> clap::Command {
-        help::in_groups(Self::command())
+        help::complete(Self::command())
     }
 
     /// Also reads the old forms of commands. The first word is the program's name.
-    pub fn read(words: Vec<OsString>) -> Result<Self, clap::Error> {
+    pub fn read(mut words: Vec<OsString>) -> Result<Self, clap::Error> {
         let mut program = Self::program();
+        if let [first, topic] = &old_forms::without_global_options(&words).1[..]
+            && first == "help"
+            && let Some(page) = help::topic_page(&program, topic)
+        {
+            program = program.help_template(page);
+            words.splice(1.., ["--help".into()]);
+        }
         let matches = program
             .try_get_matches_from_mut(old_forms::translate(words))
             .map_err(crate::keys::hide_pin)?;
@@ -114,10 +127,10 @@ pub enum Command {
     /// Run one process of a cluster until a signal stops it.
     #[command(subcommand)]
     Run(Role),
-    /// Send payments to a running cluster, and print payments per second and latencies.
+    /// Measure the TPS and latency of a running cluster.
     ///
     /// With --rate requests are sent on schedule, and latency counts from the scheduled time.
-    /// Without it, a fixed number of requests is under way at any time.
+    /// Without it, a fixed number of requests is in flight at any time.
     Loadtest(Load),
 }
 
@@ -131,122 +144,138 @@ pub enum UserCommand {
     /// money enters and leaves.
     ///
     /// Exit code 0: paid, or a pending refund or transfer (see --require-final). 1: not paid by
-    /// this command. 3: unknown; it may be paid, so retry only with the same --id, --key or
-    /// --order.
+    /// this command. 3: unknown; it may be paid, so retry only with the same --id,
+    /// --idempotency-key or --order.
     ///
     /// A retry with the same --id or --order shows what became of the first submission, however
-    /// late it comes. A --key expires after 24 hours, or after --keep-key: then the same command
-    /// pays again.
+    /// late it comes. An --idempotency-key expires after 24 hours, or after --keep-key: then the same
+    /// command pays again.
     Pay(PayArguments),
-    /// Give back a payment or a part of it.
+    /// Refund all or part of a payment.
     ///
     /// The refunds of a payment never exceed it. An exchange goes back by a new quote, at the price
     /// of today. Exit codes are as for `pay`.
     Refund(RefundArguments),
-    /// List the prices that the dealers tell now, the best first.
+    /// List the current exchange rates, best first.
     Rates(RatesArguments),
-    /// Get a firm quote for a payment from one currency to another. It moves no money.
+    /// Get a firm FX quote. It moves no money.
     ///
     /// The amounts, the path and the expiry go to stderr, and the quote to stdout. So a script can
     /// run `quote=$(tributary quote ann shop --receive 20.00)`, and then `pay --quote "$quote"`.
     Quote(QuoteArguments),
-    /// Register a dealer in currencies, run it, revoke its key, or list all dealers.
-    #[command(subcommand)]
+    /// Register, run and list FX providers.
+    #[command(subcommand, name = "dealers")]
     Dealer(DealerCommand),
-    /// Reserve a customer's money for a merchant, then capture or release it.
+    /// Reserve money, then capture or release it.
     #[command(subcommand)]
     Holds(HoldCommand),
     /// Show or refund all legs of a split or capture.
     #[command(subcommand)]
     Splits(SplitCommand),
-    /// Money that leaves for a bank: request it, mark it as sent, or return it.
+    /// Request and track withdrawals to a bank.
     #[command(subcommand)]
     Withdrawals(WithdrawalCommand),
-    /// List payments, find out what became of one, or erase its texts.
+    /// Search payments, show one, or erase its metadata.
     #[command(subcommand)]
     Payments(PaymentsCommand),
-    /// Import a file of payments. A repeated import leaves out the rows that are paid.
+    /// Import a file of payments, skipping rows already paid.
     ///
     /// The journal remembers them. Without it, a row pays again once the cluster has forgotten its
     /// reference: by default after 400 days.
     ///
     /// Exit code 0: every row is paid, or left out by --skip-bad or the map. 1: it is not so.
     Import(ImportArguments),
-    /// Show, open, freeze, reopen or close a customer's account, or change its keys.
-    #[command(subcommand)]
+    /// Open and manage customer accounts.
+    #[command(subcommand, name = "customers")]
     Accounts(AccountsCommand),
-    /// Add your signature to a payment, an approval, a change of keys or a regulator's order.
+    /// Sign a multisig payment, approval, key change or legal order.
     Sign(SignArguments),
-    /// List, show, open or change merchants, and write their statements.
+    /// Open and manage merchant accounts.
     #[command(subcommand)]
     Merchants(MerchantsCommand),
-    /// List, set or erase the display names of people and shops.
+    /// List, set or erase the display names of accounts.
     #[command(subcommand)]
     Names(NamesCommand),
-    /// Compare names with OFAC's sanctions list, and queue the hits for a person to decide.
+    /// Screen names against OFAC's sanctions list.
     ///
     /// Exit code 0: every name was screened, and has no hit or only dismissed ones. 1: it is not so.
     Screen(ScreenArguments),
-    /// List the hits of screening, and confirm or dismiss them.
-    #[command(subcommand)]
+    /// Review the hits of sanctions screening.
+    #[command(subcommand, name = "screening-hits")]
     Hits(HitsCommand),
-    /// List and follow the observer's alerts about your accounts, and close them.
+    /// Review anti-money-laundering alerts.
+    #[command(name = "aml-alerts")]
     Alerts(AlertsArguments),
-    /// Check the books of all chains together. The exit code is 1 if money is missing.
+    /// Check that the books of all chains balance.
+    ///
+    /// The exit code is 1 if money is missing.
     Books,
-    /// Show what institutions owe each other, limit it by their cover, and settle it in windows.
+    /// Manage positions, collateral and netting between institutions.
     Clearing(ClearingArguments),
-    /// Prove the supply of an asset with one issuer, and set it beside a custodian's statement.
+    /// Compare an asset's proved supply with a custodian's statement.
     ///
     /// With a statement, the exit code is 0 only if a custodian has confirmed it and it covers the supply.
     Reserves(ReservesArguments),
-    /// Record the fingerprints of documents, and confirm those of other institutions.
+    /// Record and confirm the fingerprints of documents.
     #[command(subcommand)]
     Records(RecordsCommand),
-    /// Check the proof of a payment, a balance, a record, a window or a supply.
+    /// Verify the proof of a payment, a balance or another fact.
     #[command(subcommand)]
     Proofs(ProofsCommand),
-    /// Ask the whole history in SQL, and verify its files.
+    /// Query the whole history in SQL, and verify its files.
     Warehouse(WarehouseArguments),
-    /// List the validators that have signed twice, and export the proof of it.
+    /// List and prove double signing by validators.
     #[command(subcommand)]
     Evidence(EvidenceCommand),
     /// List the institutions, add one, or change their keys.
     #[command(subcommand, alias = "institution")]
     Institutions(InstitutionsCommand),
-    /// Make a signing key, test one, or move one into a device. Needs no cluster.
+    /// Create or test a signing key, or move it into an HSM.
+    ///
+    /// It needs no cluster.
     #[command(subcommand)]
     Keys(KeysCommand),
     /// List the currencies, or add one.
     #[command(subcommand, alias = "asset")]
     Assets(AssetsCommand),
-    /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
+    /// Issue or revoke TLS client certificates.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),
-    /// Serve the HTTP API, and manage its keys.
+    /// Serve the HTTP API and the dashboard.
     #[command(subcommand)]
     Api(ApiCommand),
-    /// Invite the people who use the pages, set their roles, and read the log of their acts.
+    /// Create, list and revoke API keys.
     #[command(subcommand)]
+    ApiKeys(crate::api_keys::KeysCommand),
+    /// List webhooks and their delivery status.
+    ///
+    /// Create and change them over HTTP, at /v1/webhooks. With SQLite, the status is a copy that a
+    /// running gateway refreshes every few seconds.
+    #[command(subcommand)]
+    Webhooks(WebhooksCommand),
+    /// Manage the dashboard's team members, and read the audit log.
+    #[command(subcommand, name = "team")]
     People(PeopleCommand),
-    /// Show the institution's database, back it up, or move it to PostgreSQL.
+    /// Inspect or back up the database, or move it to PostgreSQL.
     #[command(subcommand)]
     Database(DatabaseCommand),
     /// Show, update or rebuild the index behind `payments list`.
     #[command(subcommand)]
     Index(IndexCommand),
-    /// Show every process and chain, and what is wrong. It takes two seconds at most.
+    /// Check the health of every process and chain.
     ///
     /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
     /// does not commit, or a process is not ready or does not answer.
     Status(StatusArguments),
-    /// Watch the cluster: load, chains, channels, processes, and what is wrong.
+    /// Watch the cluster's load and health live.
     Top {
         /// Print one screen, and end.
         #[arg(long)]
         once: bool,
     },
-    /// Run a whole cluster on this machine, to try and to develop. Not for machines of `deploy`.
+    /// Run a local cluster for development.
+    ///
+    /// It is not for the machines of `deploy`.
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Set up a cluster on several machines.
@@ -254,7 +283,7 @@ pub enum UserCommand {
     /// --cluster is /etc/tributary by default.
     #[command(subcommand)]
     Deploy(DeployCommand),
-    /// List the machines; or spread the chains over them, replace or remove one, while payments go on.
+    /// List, rebalance, replace or remove machines.
     #[command(subcommand)]
     Machines(MachinesCommand),
     /// Drain a node before work on its machine, or resume it.
@@ -269,35 +298,35 @@ pub enum UserCommand {
     Backup(BackupCommand),
     #[command(flatten)]
     Shape(ShapeCommand),
-    /// Show the rules of every chain, upgrade them, or set their limits.
+    /// Show or upgrade the protocol version, and set its limits.
     #[command(subcommand)]
     Rules(RulesCommand),
-    /// Write limits, fees and approvals as rules; try, publish and release them.
-    #[command(subcommand)]
+    /// Define, test and release limits, fees and approvals.
+    #[command(subcommand, name = "policies")]
     Policy(PolicyCommand),
-    /// Appoint, dismiss or list those who may block accounts and seize money.
+    /// Manage who may issue legal orders.
     #[command(subcommand)]
     Regulators(RegulatorsCommand),
-    /// Block an account, seize money or lift a block as a regulator; list and prove the orders.
-    #[command(subcommand)]
+    /// Block accounts or seize money as a regulator.
+    #[command(subcommand, name = "legal-orders")]
     Orders(OrdersCommand),
-    /// Limit how many payments a second each institution may send.
+    /// Set the rate limits of institutions.
     #[command(subcommand)]
     Quotas(QuotasCommand),
-    /// Send private messages to other institutions, and answer theirs.
+    /// Exchange private messages with other institutions.
     #[command(subcommand)]
     Messages(MessagesCommand),
-    /// Adopt a charter, under which no member acts alone; show it, change it, and read its log.
+    /// Adopt, show or change the consortium's governance rules.
     #[command(subcommand)]
     Charter(CharterCommand),
-    /// Propose a command that needs the approval of further members.
+    /// Propose a command that other members must approve.
     Propose(ProposeArguments),
     /// List and show proposals, object to one, or carry one out.
     Proposals {
         #[command(subcommand)]
         command: Option<ProposalsCommand>,
     },
-    /// Sign a proposal with your governing key, and carry it out if it has passed.
+    /// Approve a proposal, and carry it out if it has passed.
     Approve(BallotArguments),
     /// Write the bundled sample payments as CSV to stdout.
     Sample {
@@ -339,7 +368,7 @@ pub enum PaymentsCommand {
     Show(PaymentArguments),
     /// List payments and holds of all accounts from the index, newest first.
     List(Box<ListArguments>),
-    /// Permanently erase the texts of a payment, or of all payments of a customer or merchant.
+    /// Permanently erase the description and metadata of a payment, or of all of an account.
     Erase(EraseArguments),
 }
 
@@ -357,7 +386,7 @@ mod tests {
         let program = Arguments::program();
         let listed = program.get_subcommands().filter(|it| !it.is_hide_set());
         let mut listed: Vec<_> = listed.map(clap::Command::get_name).collect();
-        let mut grouped = help::GROUPS.map(|(_, names)| names).concat();
+        let mut grouped = help::TOPICS.map(|it| it.commands).concat();
         listed.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, listed);
@@ -371,19 +400,22 @@ mod tests {
 
     const OLD_AND_NEW: &[(&str, &str)] = &[
         ("payment ID --proof p --timeout 5", "payments show ID --proof p --timeout 5"),
-        ("hold c1 m1 5.00 --for 1h --key k", "holds create c1 m1 5.00 --for 1h --key k"),
+        (
+            "hold c1 m1 5.00 --for 1h --key k",
+            "holds create c1 m1 5.00 --for 1h --idempotency-key k",
+        ),
         ("capture ID", "holds capture ID"),
         ("capture --require-final ID 2.00", "holds capture ID 2.00 --require-final"),
         ("void ID --customer c1", "holds void ID --customer c1"),
         ("holds c1", "holds list c1"),
-        ("account c1 --history", "accounts show c1 --history"),
-        ("account open c1 --currency GBP", "accounts open c1 --currency GBP"),
-        ("account open --asset GBP c1", "accounts open c1 --currency GBP"),
-        ("account open --currency=GBP c1", "accounts open c1 --currency GBP"),
-        ("account freeze c1", "accounts freeze c1"),
-        ("account unfreeze c1", "accounts reopen c1"),
-        ("account reopen c1", "accounts reopen c1"),
-        ("account close -- -c1", "accounts close -- -c1"),
+        ("account c1 --history", "customers show c1 --history"),
+        ("account open c1 --currency GBP", "customers open c1 --currency GBP"),
+        ("account open --asset GBP c1", "customers open c1 --currency GBP"),
+        ("account open --currency=GBP c1", "customers open c1 --currency GBP"),
+        ("account freeze c1", "customers freeze c1"),
+        ("account unfreeze c1", "customers reopen c1"),
+        ("account reopen c1", "customers reopen c1"),
+        ("account close -- -c1", "customers close -- -c1"),
         ("merchant m1 --settled --proof p", "merchants show m1 --settled --proof p"),
         ("merchant open m1 --currency GBP", "merchants open m1 --currency GBP"),
         ("merchant float m1 5.00", "merchants float m1 5.00"),
@@ -400,8 +432,21 @@ mod tests {
         ("asset", "assets list"),
         ("asset add JPY --scale 0", "assets add JPY --decimals 0"),
         ("certificate revoke c", "certificates revoke c"),
-        ("api keys", "api keys list"),
-        ("chains", "chain list"),
+        ("api keys", "api-keys list"),
+        ("chains", "chains list"),
+        ("accounts show list", "customers show list"),
+        ("api keys revoke keys", "api-keys revoke keys"),
+        ("chain drain 2", "chains drain 2"),
+        ("validator list --chain 1", "validators list --chain 1"),
+        ("policy show policy", "policies show policy"),
+        ("dealer register fx --key f", "dealers register fx --key-file f"),
+        ("orders list", "legal-orders list"),
+        ("alerts list", "aml-alerts list"),
+        ("hits list", "screening-hits list"),
+        ("people log", "team log"),
+        ("pay a b 1 --asset GBP", "pay a b 1 --currency GBP"),
+        ("payments list --kind redeem", "payments list --kind withdrawal"),
+        ("payments list --kind issue", "payments list --kind deposit"),
         ("operations", "operations list"),
         ("rules", "rules show"),
         // Names that look like verbs.
@@ -416,11 +461,11 @@ mod tests {
             "merchants show open --history --to 2026-03-01",
         ),
         ("merchant --settled float", "merchants show float --settled"),
-        ("account close", "accounts show close"),
-        ("account close --", "accounts show close"),
+        ("account close", "customers show close"),
+        ("account close --", "customers show close"),
         ("statement list", "merchants statement list"),
         ("hold create list 5", "holds create create list 5"),
-        ("holds list", "holds list list"),
+        ("holds show", "holds list show"),
         ("holds capture", "holds list capture"),
         ("holds help", "holds list help"),
         ("holds c1 --", "holds list c1"),
@@ -462,6 +507,22 @@ mod tests {
     }
 
     #[test]
+    fn every_command_and_flag_of_release_0_3_is_accepted() {
+        let mut program = Arguments::program();
+        program.build();
+        for line in include_str!("../tests/commands-0.3.txt").lines() {
+            let mut parts = line.split(" --");
+            let path = old_forms::translate(words(&format!("help {}", parts.next().unwrap())));
+            let command = path[2..].iter().try_fold(&program, |it, name| it.find_subcommand(name));
+            let arguments = || command.expect(line).get_arguments();
+            let mut flags: Vec<_> = arguments().filter_map(clap::Arg::get_long).collect();
+            assert!(!flags.contains(&"key"), "{line}: --key must be a hidden alias");
+            flags.extend(arguments().filter_map(clap::Arg::get_all_aliases).flatten());
+            assert_eq!(parts.find(|flag| !flags.contains(flag)), None, "{line}");
+        }
+    }
+
+    #[test]
     fn help_and_mistakes_show_the_new_form() {
         for (line, code, usage) in [
             ("merchant --help", 0, "merchants show "),
@@ -469,13 +530,15 @@ mod tests {
             ("merchant open --help", 0, "merchants open "),
             ("merchants --help", 0, "merchants [OPTIONS] <COMMAND>"),
             ("help merchants", 0, "merchants [OPTIONS] <COMMAND>"),
+            ("holds show --help", 0, "holds show "),
+            ("help api keys create", 0, "api-keys create "),
             ("holds -h", 0, "holds [OPTIONS] <COMMAND>"),
             ("holds c1 --help", 0, "holds list "),
             ("holds capture --help", 0, "holds capture "),
             ("help holds void", 0, "holds void "),
             ("holds", 2, "holds [OPTIONS] <COMMAND>"),
             ("merchant", 2, "merchants show "),
-            ("account c1 close", 2, "accounts show "),
+            ("account c1 close", 2, "customers show "),
             ("merchants --settled list", 2, "merchants list "),
         ] {
             let error = Arguments::read(words(line)).unwrap_err();

@@ -85,7 +85,7 @@ pub enum BackupCommand {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
-    /// Make the packs that a store of old blocks lacks. The cluster may run meanwhile.
+    /// Make the packs that an archive lacks. The cluster may run meanwhile.
     Repack {
         #[command(flatten)]
         place: Place,
@@ -101,7 +101,7 @@ pub struct Place {
     #[arg(value_parser = OsStringValueParser::new().try_map(parse_location))]
     directory: Location,
     /// The file of `backup new-key`.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "key-file", alias = "key", value_name = "FILE")]
     key: PathBuf,
 }
 

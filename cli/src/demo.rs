@@ -132,7 +132,7 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
 }
 
 async fn show_chains(client: &Client, root: &Path) -> Result<()> {
-    chains::run(client, root, Format::Table).await
+    chains::run(client, root, None, Format::Table).await
 }
 
 /// Prints commands to try. They work in a new terminal.

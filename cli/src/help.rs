@@ -1,51 +1,193 @@
-//! The first page of `--help`: the commands in groups. clap itself can only list them in a row.
+//! What clap cannot derive for the help: a first page that fits one screen, a page for each topic,
+//! examples, and the output formats of each command.
 
-use clap::Command;
+mod examples;
+mod formats;
 
-/// Every listed command is in one group.
-pub const GROUPS: [(&str, &[&str]); 13] = [
-    (
-        "Payments",
-        &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
-    ),
-    ("Exchange", &["rates", "quote", "dealer"]),
-    ("Accounts", &["accounts", "merchants", "names"]),
-    ("Audit", &["books", "records", "proofs", "evidence", "warehouse"]),
-    (
-        "Institutions and access",
-        &["institutions", "keys", "assets", "certificates", "api", "people"],
-    ),
-    ("Beside the ledger", &["database", "index"]),
-    ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
-    (
-        "Change a cluster",
-        &["machines", "chain", "validator", "placement", "operations", "rules", "quotas"],
-    ),
-    ("Compliance", &["policy", "regulators", "orders", "screen", "hits", "alerts"]),
-    ("Between institutions", &["clearing", "reserves", "messages"]),
-    ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),
-    ("Try and measure", &["demo", "sample", "loadtest"]),
-    ("Shell", &["completions"]),
+use clap::{Arg, Command};
+
+/// A group of commands, which `tributary help NAME` lists.
+pub struct Topic {
+    name: &'static str,
+    pub title: &'static str,
+    pub commands: &'static [&'static str],
+}
+
+/// Every listed command is in one topic. The first page shows the commands of the first topic.
+pub const TOPICS: [Topic; 8] = [
+    Topic {
+        name: "everyday",
+        title: "Everyday commands",
+        commands: &[
+            "demo",
+            "pay",
+            "refund",
+            "payments",
+            "holds",
+            "withdrawals",
+            "customers",
+            "merchants",
+            "api",
+            "api-keys",
+            "webhooks",
+            "cluster",
+            "status",
+        ],
+    },
+    Topic {
+        name: "money",
+        title: "Splits, imports, currencies and display names",
+        commands: &["splits", "import", "assets", "names"],
+    },
+    Topic {
+        name: "reporting",
+        title: "Books, SQL and proofs",
+        commands: &["books", "warehouse", "proofs"],
+    },
+    Topic {
+        name: "operate",
+        title: "Deployment, team members, backups and resharding",
+        commands: &[
+            "deploy",
+            "run",
+            "top",
+            "team",
+            "certificates",
+            "keys",
+            "backup",
+            "database",
+            "index",
+            "node",
+            "machines",
+            "chains",
+            "validators",
+            "placement",
+            "operations",
+            "rules",
+        ],
+    },
+    Topic {
+        name: "fx",
+        title: "Exchange rates, quotes and FX providers",
+        commands: &["rates", "quote", "dealers"],
+    },
+    Topic {
+        name: "compliance",
+        title: "Policies, multisig, legal orders, sanctions and AML",
+        commands: &[
+            "policies",
+            "sign",
+            "legal-orders",
+            "regulators",
+            "screen",
+            "screening-hits",
+            "aml-alerts",
+        ],
+    },
+    Topic {
+        name: "consortium",
+        title: "Institutions, governance, clearing and messaging",
+        commands: &[
+            "institutions",
+            "charter",
+            "propose",
+            "proposals",
+            "approve",
+            "clearing",
+            "reserves",
+            "quotas",
+            "messages",
+            "records",
+            "evidence",
+        ],
+    },
+    Topic {
+        name: "tools",
+        title: "Load tests, sample data and shell completions",
+        commands: &["loadtest", "sample", "completions"],
+    },
 ];
+
+const NAME_WIDTH: usize = "screening-hits".len();
+const USAGE: &str = "{usage-heading} {usage}";
+const FOOTER: &str = "\
+Global options: --cluster DIR, --output table|json|csv, --observer, --version
+See `tributary help COMMAND` for details, or `tributary help all`.";
 
 /// The commands of `program` that have these names, in that order.
 pub fn members<'a>(program: &'a Command, names: &'a [&str]) -> impl Iterator<Item = &'a Command> {
     names.iter().filter_map(|name| program.find_subcommand(name))
 }
 
-pub fn in_groups(program: Command) -> Command {
+/// Adds the first page, and each command's examples and output formats.
+pub fn complete(program: Command) -> Command {
+    let [everyday, others @ ..] = &TOPICS;
+    let topics = others.iter().map(|it| (it.name, it.title.to_owned()));
+    let page = format!(
+        "{}\n\n{USAGE}\n\n{}{}{FOOTER}",
+        program.get_about().unwrap_or_default(),
+        commands(&program, everyday),
+        section(&program, "More commands, with `tributary help TOPIC`", topics),
+    );
+    let output = program.get_arguments().find(|it| it.get_id() == "output");
+    let output = output.expect("--output is a global option").clone();
+    program.help_template(page).mut_subcommands(|it| complete_command(it, "", &output))
+}
+
+/// The help template for `tributary help NAME`, if that names a topic or is `all`.
+pub fn topic_page(program: &Command, name: &str) -> Option<String> {
+    if name == "all" {
+        let all: String = TOPICS.iter().map(|it| commands(program, it)).collect();
+        return Some(format!("{{about}}\n\n{USAGE}\n\n{all}Global options:\n{{options}}"));
+    }
+    TOPICS.iter().find(|it| it.name == name).map(|it| commands(program, it) + FOOTER)
+}
+
+fn complete_command(command: Command, parent: &str, output: &Arg) -> Command {
+    let path = format!("{parent} {}", command.get_name());
+    let path = path.trim_start();
+    examples::add(command, path)
+        .args(formats::option(path, output))
+        .mut_subcommands(|it| complete_command(it, path, output))
+}
+
+fn commands(program: &Command, topic: &Topic) -> String {
+    let rows = members(program, topic.commands)
+        .map(|it| (it.get_name(), it.get_about().unwrap_or_default().to_string()));
+    section(program, topic.title, rows)
+}
+
+fn section<'a>(
+    program: &Command,
+    title: &str,
+    rows: impl Iterator<Item = (&'a str, String)>,
+) -> String {
     let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
-    let width = program.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or_default();
-    let mut page = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
-    for (title, names) in GROUPS {
-        page += &format!("\n{header}{title}:{header:#}\n");
-        for command in members(&program, names) {
-            let (name, about) = (command.get_name(), command.get_about().unwrap_or_default());
-            page += &format!("  {literal}{name:width$}{literal:#}  {about}\n");
+    let mut text = format!("{header}{title}:{header:#}\n");
+    for (name, summary) in rows {
+        text += &format!("  {literal}{name:NAME_WIDTH$}{literal:#}  {summary}\n");
+    }
+    text + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::arguments::Arguments;
+
+    pub fn help(about: &str) -> String {
+        let words = ["tributary", "help"].into_iter().chain(about.split_whitespace());
+        let page = Arguments::read(words.map(Into::into).collect()).unwrap_err();
+        assert_eq!(page.exit_code(), 0, "{page}");
+        page.to_string()
+    }
+
+    #[test]
+    fn the_first_page_and_each_topic_fit_one_screen() {
+        for name in TOPICS.iter().map(|it| it.name).chain([""]) {
+            assert!(Arguments::program().find_subcommand(name).is_none(), "{name} is a command");
+            let page = help(name);
+            assert!(page.lines().count() <= 30 && page.lines().all(|it| it.len() <= 80), "{page}");
         }
     }
-    page += &format!("\n{header}Options:{header:#}\n{{options}}\n\n");
-    page += "`tributary help merchants` lists the verbs of a command, and `tributary help merchants \
-             show` explains one.";
-    program.help_template(page)
 }

@@ -33,7 +33,7 @@ pub enum KeysCommand {
         /// A key file or a PKCS#11 URI.
         key: PathBuf,
     },
-    /// Put a file's key into a device, and replace the secret in the file by the URI.
+    /// Put a file's key into an HSM, and replace the secret in the file by the URI.
     ///
     /// The public key stays the same. The key cannot be taken out of the device again.
     Move {

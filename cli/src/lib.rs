@@ -50,6 +50,7 @@ mod status;
 mod times;
 mod top;
 mod warehouse;
+mod webhooks;
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -85,8 +86,13 @@ pub fn main() -> ExitCode {
     let Arguments { cluster, observer, output, command } =
         Arguments::read(old_names::expand(std::env::args_os()))
             .unwrap_or_else(|error| error.exit());
-    let is_statement =
-        matches!(command, Command::User(UserCommand::Merchants(MerchantsCommand::Statement(_))));
+    let is_statement = matches!(
+        command,
+        Command::User(
+            UserCommand::Merchants(MerchantsCommand::Statement(_))
+                | UserCommand::Accounts(users::AccountsCommand::Statement(_))
+        )
+    );
     if output.is_for_statements() && !is_statement {
         misused(output::ONLY_STATEMENTS);
     }
@@ -122,13 +128,14 @@ pub fn main() -> ExitCode {
 /// The others look at the processes themselves, or have connections of their own.
 fn can_use_observer(command: &Command) -> bool {
     use UserCommand::{
-        Api, Backup, Cluster, Dealer, Demo, Deploy, Machines, Node, Quote, Rates, Status, Top,
-        Warehouse,
+        Api, ApiKeys, Backup, Cluster, Dealer, Demo, Deploy, Machines, Node, Quote, Rates, Status,
+        Top, Warehouse, Webhooks,
     };
     let Command::User(command) = command else { return false };
     !matches!(
         command,
         Api(_)
+            | ApiKeys(_)
             | Backup(_)
             | Cluster(_)
             | Dealer(_)
@@ -141,6 +148,7 @@ fn can_use_observer(command: &Command) -> bool {
             | Status(_)
             | Top { .. }
             | Warehouse(_)
+            | Webhooks(_)
     )
 }
 
@@ -202,7 +210,8 @@ async fn execute(
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
-        UserCommand::Api(ApiCommand::Keys(it)) => api_keys::run(&root(), it, format).await?,
+        UserCommand::Webhooks(it) => webhooks::run(&root(), it, format).await?,
+        UserCommand::ApiKeys(it) => api_keys::run(&root(), it, format).await?,
         UserCommand::Api(_) => output::write(&tributary_gateway::openapi())?,
         UserCommand::Database(it) => commands::database::run(&root(), it, format).await?,
         UserCommand::People(it) => people::run(&root(), it, format).await?,

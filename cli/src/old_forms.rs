@@ -1,14 +1,13 @@
-//! Commands as releases 0.1 and 0.2 spelled them, such as `merchant m1` for `merchants show m1`.
+//! Commands as releases 0.1 to 0.3 spelled them, such as `merchant m1` for `merchants show m1`.
 //!
 //! Their words are replaced before the command line is parsed. So they work like the new forms,
 //! and appear in no help, manual page or completion. Where a line can be read both ways, the old
-//! meaning holds: `holds list` is about a customer named "list".
+//! meaning holds: `holds show` is about a customer named "show".
 
 use std::ffi::OsString;
 
 pub struct OldForm {
     pub old: &'static str,
-    /// It begins with the same words as `old`, except for the last of those.
     pub new: &'static str,
     pub rest: Rest,
 }
@@ -33,8 +32,8 @@ pub const OLD_FORMS: &[OldForm] = &[
     OldForm { old: "capture", new: "holds capture", rest: Rest::Any("ID") },
     OldForm { old: "void", new: "holds void", rest: Rest::Any("ID") },
     OldForm { old: "holds", new: "holds list", rest: Rest::Name },
-    OldForm { old: "account", new: "accounts", rest: Rest::Change },
-    OldForm { old: "account", new: "accounts show", rest: Rest::Any("NAME") },
+    OldForm { old: "account", new: "customers", rest: Rest::Change },
+    OldForm { old: "account", new: "customers show", rest: Rest::Any("NAME") },
     OldForm { old: "merchant", new: "merchants", rest: Rest::Change },
     OldForm { old: "merchant", new: "merchants show", rest: Rest::Any("NAME") },
     OldForm { old: "merchants", new: "merchants list", rest: Rest::Options },
@@ -45,14 +44,24 @@ pub const OLD_FORMS: &[OldForm] = &[
     OldForm { old: "institution", new: "institutions list", rest: Rest::Options },
     OldForm { old: "assets", new: "assets list", rest: Rest::Options },
     OldForm { old: "asset", new: "assets list", rest: Rest::Options },
-    OldForm { old: "api keys", new: "api keys list", rest: Rest::Options },
-    OldForm { old: "chains", new: "chain list", rest: Rest::Any("") },
+    OldForm { old: "api keys", new: "api-keys list", rest: Rest::Options },
+    OldForm { old: "chains", new: "chains list", rest: Rest::Options },
     OldForm { old: "operations", new: "operations list", rest: Rest::Options },
     OldForm { old: "rules", new: "rules show", rest: Rest::Options },
+    OldForm { old: "accounts", new: "customers", rest: Rest::Any("VERB") },
+    OldForm { old: "chain", new: "chains", rest: Rest::Any("VERB") },
+    OldForm { old: "validator", new: "validators", rest: Rest::Any("VERB") },
+    OldForm { old: "policy", new: "policies", rest: Rest::Any("VERB") },
+    OldForm { old: "dealer", new: "dealers", rest: Rest::Any("VERB") },
+    OldForm { old: "orders", new: "legal-orders", rest: Rest::Any("VERB") },
+    OldForm { old: "alerts", new: "aml-alerts", rest: Rest::Any("VERB") },
+    OldForm { old: "hits", new: "screening-hits", rest: Rest::Any("VERB") },
+    OldForm { old: "people", new: "team", rest: Rest::Any("VERB") },
+    OldForm { old: "api keys", new: "api-keys", rest: Rest::Any("VERB") },
 ];
 
 const CHANGES: [&str; 6] = ["open", "freeze", "unfreeze", "reopen", "close", "float"];
-const HOLD_VERBS: [&str; 4] = ["create", "capture", "void", "list"];
+const HOLD_VERBS: [&str; 5] = ["create", "capture", "void", "list", "show"];
 /// They may stand anywhere, and each has a value.
 const GLOBAL_OPTIONS: [&str; 3] = ["--cluster", "--output", "--format"];
 /// It may stand anywhere too, and has a value only after `=`.
@@ -76,9 +85,11 @@ pub fn translate(mut arguments: Vec<OsString>) -> Vec<OsString> {
         let Some(following) = words[start..].strip_prefix(old.as_slice()) else { continue };
         // `help merchants` is about all verbs.
         if rest.fits(following) && (!is_help || matches!(rest, Rest::Any(_))) {
-            let kept = old.len() - 1;
-            let place = places[start + kept];
-            arguments.splice(place..=place, new.split(' ').skip(kept).map(OsString::from));
+            for place in places[start + 1..start + old.len()].iter().rev() {
+                arguments.remove(*place);
+            }
+            let place = places[start];
+            arguments.splice(place..=place, new.split(' ').map(OsString::from));
             break;
         }
     }
@@ -96,6 +107,8 @@ impl Rest {
                 CHANGES.contains(verb) && words.windows(2).any(names_or_asks)
             }
             (Self::Options, [first, ..]) => is_option(first) && !asks_for_help(first),
+            // `holds list` itself finds out whether a customer has that name.
+            (Self::Name, ["list"]) => false,
             (Self::Name, [name] | [name, "--"]) => !is_option(name),
             (Self::Name, [name, last]) => {
                 asks_for_help(last) && !is_option(name) && !HOLD_VERBS.contains(name)
@@ -106,7 +119,7 @@ impl Rest {
 }
 
 /// The words after the program's name, and the place of each in `arguments`.
-fn without_global_options(arguments: &[OsString]) -> (Vec<usize>, Vec<String>) {
+pub fn without_global_options(arguments: &[OsString]) -> (Vec<usize>, Vec<String>) {
     let words = arguments.iter().map(|word| word.to_string_lossy().into_owned());
     let (mut words, mut kept) = (words.enumerate().skip(1), Vec::new());
     while let Some((place, word)) = words.next() {

@@ -58,13 +58,14 @@ pub enum Format {
     Json,
     /// A header line and one line per row. Amounts are in minor units.
     Csv,
-    /// ISO 20022 XML, for `merchants statement` only.
-    #[value(name = "camt.053", alias = "camt053", alias = "camt")]
+    /// ISO 20022 XML.
+    #[value(name = "camt.053", alias = "camt053", alias = "camt", hide = true)]
     Camt053,
-    /// Apache Parquet, for `merchants statement` only.
+    /// Apache Parquet.
+    #[value(hide = true)]
     Parquet,
-    /// ISO 20022 XML, for the transfers of a window of `clearing` only.
-    #[value(name = "pacs.009", alias = "pacs009")]
+    /// ISO 20022 XML, for the transfers of one window.
+    #[value(name = "pacs.009", alias = "pacs009", hide = true)]
     Pacs009,
 }
 
@@ -74,7 +75,8 @@ impl Format {
     }
 }
 
-pub const ONLY_STATEMENTS: &str = "only `merchants statement` is written as camt.053 or Parquet";
+pub const ONLY_STATEMENTS: &str =
+    "only `merchants statement` and `customers statement` are written as camt.053 or Parquet";
 pub const ONLY_WINDOWS: &str =
     "only `clearing close`, `release` and `windows NUMBER` are written as pacs.009";
 
@@ -154,6 +156,34 @@ pub fn print(format: Format, rows: &Rows, json: &impl Serialize) -> anyhow::Resu
         Format::Camt053 | Format::Parquet => bail!(ONLY_STATEMENTS),
         Format::Pacs009 => bail!(ONLY_WINDOWS),
     }
+}
+
+/// Serves both `list` and `show`: prints all rows, or the one that has `wanted` in one of `columns`.
+/// `documents` has the JSON of each row.
+pub fn print_all_or_one(
+    format: Format,
+    mut rows: Rows,
+    documents: &[impl Serialize],
+    columns: &[&str],
+    wanted: Option<impl ToString>,
+) -> anyhow::Result<()> {
+    let Some(wanted) = wanted.map(|it| it.to_string()) else {
+        return print(format, &rows, &documents);
+    };
+    let is_wanted = |row: &usize| {
+        columns.iter().any(|it| rows.rows[*row][rows.index_of(it)].in_table() == wanted)
+    };
+    let (found, columns) =
+        (Vec::from_iter((0..rows.rows.len()).filter(is_wanted)), columns.join(" or "));
+    let row = match found[..] {
+        [row] => row,
+        [] => bail!("no entry has the {columns} {wanted}: `list` shows all"),
+        _ => {
+            bail!("several entries have the {columns} {wanted}: `list --output csv` has their ids")
+        }
+    };
+    rows.rows = vec![rows.rows.swap_remove(row)];
+    print(format, &rows, &documents[row])
 }
 
 fn table(rows: &Rows) -> Table {

@@ -1,4 +1,4 @@
-//! `people`: who may sign in on the pages, and what they have done there.
+//! `team`: who may sign in on the pages, and what they have done there.
 
 use std::path::Path;
 
@@ -19,30 +19,35 @@ const ACTOR: &str = "command line";
 
 #[derive(Debug, Subcommand)]
 pub enum PeopleCommand {
-    /// List the people with their roles.
+    /// List the team members with their roles.
     List,
-    /// Add a person, and print the link at which they choose a password. It works once.
+    /// Show one team member.
+    Show {
+        /// The person's name.
+        name: String,
+    },
+    /// Add a team member, and print the link at which they choose a password. It works once.
     Invite {
         #[command(flatten)]
         grant: GrantArguments,
         #[command(flatten)]
         link: LinkArguments,
     },
-    /// Replace a person's role, merchant and limits. Their sessions end.
+    /// Replace a team member's role, merchant and limits. Their sessions end.
     Role(GrantArguments),
-    /// End a person's password, codes and sessions, and print a new link.
+    /// End a team member's password, codes and sessions, and print a new link.
     Reset {
         /// The person's name.
         name: String,
         #[command(flatten)]
         link: LinkArguments,
     },
-    /// Let a person try again at once after too many attempts.
+    /// Let a team member try again at once after too many attempts.
     Unlock {
         /// The person's name.
         name: String,
     },
-    /// Remove a person. Their sessions end.
+    /// Remove a team member. Their sessions end.
     Remove {
         /// The person's name.
         name: String,
@@ -50,7 +55,7 @@ pub enum PeopleCommand {
         #[arg(long)]
         erase: bool,
     },
-    /// Show the log of acts, newest first.
+    /// Show the audit log, newest first.
     Log(LogArguments),
 }
 
@@ -70,7 +75,7 @@ pub struct GrantArguments {
 
 #[derive(Debug, Args)]
 pub struct LinkArguments {
-    /// The address at which the person reaches the pages.
+    /// The address at which the person reaches the dashboard.
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:8080")]
     gateway: String,
 }
@@ -90,7 +95,10 @@ pub struct LogArguments {
 pub async fn run(root: &Path, command: PeopleCommand, format: Format) -> Result<()> {
     let database = &crate::database::open(root)?;
     match command {
-        PeopleCommand::List => list(database, format).await,
+        PeopleCommand::List => list(database, None, format).await,
+        PeopleCommand::Show { name } => {
+            list(database, Some(name.to_ascii_lowercase()), format).await
+        }
         PeopleCommand::Log(arguments) => log(database, arguments, format).await,
         PeopleCommand::Invite { grant, link } => {
             let path =
@@ -143,7 +151,7 @@ impl LinkArguments {
     }
 }
 
-async fn list(database: &Database, format: Format) -> Result<()> {
+async fn list(database: &Database, wanted: Option<String>, format: Format) -> Result<()> {
     let all = if database.is_absent() { Vec::new() } else { people::list(database).await? };
     let (mut rows, mut documents) =
         (Rows::new(&["name", "role", "state", "signed_in"]), Vec::new());
@@ -155,7 +163,7 @@ async fn list(database: &Database, format: Format) -> Result<()> {
             "limits": it.grant.limits, "state": it.state(), "signed_in": it.signed_in,
         }));
     }
-    output::print(format, &rows, &documents)
+    output::print_all_or_one(format, rows, &documents, &["name"], wanted)
 }
 
 async fn log(database: &Database, arguments: LogArguments, format: Format) -> Result<()> {

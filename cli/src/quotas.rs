@@ -9,7 +9,7 @@ use tributary_client::Client;
 use tributary_client::compliance::{ComplianceChange, InstitutionQuota, QuotaChange};
 use tributary_reports::InstitutionNames;
 
-use crate::output::{Format, Rows, cells, print};
+use crate::output::{Format, Rows, cells, print_all_or_one};
 
 #[derive(Debug, Subcommand)]
 pub enum QuotasCommand {
@@ -28,6 +28,11 @@ pub enum QuotasCommand {
     Remove(Holder),
     /// List the quotas.
     List,
+    /// Show one institution's own quota.
+    Show {
+        /// Its name or number.
+        institution: String,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -47,6 +52,7 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let names = InstitutionNames::read(client).await?;
+    let mut shown = None;
     let wanted = match command {
         QuotasCommand::Set { holder, per_second, burst } => Some((
             holder,
@@ -54,6 +60,10 @@ pub async fn run(
         )),
         QuotasCommand::Remove(holder) => Some((holder, None)),
         QuotasCommand::List => None,
+        QuotasCommand::Show { institution } => {
+            shown = Some(names.name(names.find(&institution).map_err(Error::msg)?));
+            None
+        }
     };
     if let Some((holder, quota)) = wanted {
         let institution = holder.institution.map(|it| names.find(&it)).transpose();
@@ -70,5 +80,5 @@ pub async fn run(
         let name = name.unwrap_or_else(|| "every other".to_owned());
         rows.push(cells![name, per_second.to_string(), burst.to_string()]);
     }
-    print(format, &rows, &documents)
+    print_all_or_one(format, rows, &documents, &["institution"], shown)
 }

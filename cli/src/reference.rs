@@ -2,7 +2,7 @@
 
 use clap::{Arg, ArgAction, Command};
 
-use crate::help::{GROUPS, members};
+use crate::help::{TOPICS, Topic, members};
 use crate::old_forms::{OLD_FORMS, OldForm, Rest};
 
 const HEAD: &str = "\
@@ -17,10 +17,11 @@ to read its part of this page in the terminal.
 const OLD_FORMS_HEAD: &str = "
 ## Old forms
 
-Releases 0.1 and 0.2 spelled some commands differently. These forms go on working, with the same
+Releases 0.1 to 0.3 spelled some commands differently. These forms go on working, with the same
 options, results and exit codes, but `--help` does not list them. Where a line can be read both ways,
-it keeps its old meaning: `holds list` lists the holds of a customer named \"list\", and
-`merchant close` shows a merchant named \"close\".
+it keeps its old meaning: `holds list` lists the holds of a customer named \"list\" if there is one, and
+`merchant close` shows a merchant named \"close\". `--key` still stands for `--idempotency-key`,
+`--key-file`, `--tls-key-file`, `--public-key` and `--wire-reference`.
 
 | old form | new form |
 | --- | --- |
@@ -30,13 +31,13 @@ pub fn markdown(program: Command) -> String {
     let mut program = program.disable_help_subcommand(true);
     program.build();
     let mut page = format!("{HEAD}\n| group | commands |\n| --- | --- |\n");
-    for (title, names) in GROUPS {
+    for Topic { title, commands: names, .. } in TOPICS {
         let links: Vec<_> = names.iter().map(|name| format!("[{name}](#{name})")).collect();
         page += &format!("| {title} | {} |\n", links.join(", "));
     }
     page += &format!("\n## All commands\n\n{}\n{}", about(&program), arguments(&program, &[]));
     let global: Vec<_> = program.get_arguments().filter(|it| it.is_global_set()).collect();
-    for (title, names) in GROUPS {
+    for Topic { title, commands: names, .. } in TOPICS {
         page += &format!("\n## Group: {title}\n");
         for command in members(&program, names) {
             page += &section(command.get_name(), command, &global);
@@ -50,7 +51,8 @@ fn section(name: &str, command: &Command, inherited: &[&Arg]) -> String {
     let mut text = format!("\n### {name}\n\n{}\n", about(command));
     if !command.has_subcommands() {
         let usage = command.clone().render_usage().to_string();
-        text += &format!("\n```text\n{}\n```\n", usage.trim_start_matches("Usage: "));
+        let examples = command.get_after_help().map(|it| format!("\n\n{it}")).unwrap_or_default();
+        text += &format!("\n```text\n{}{examples}\n```\n", usage.trim_start_matches("Usage: "));
     }
     text += &arguments(command, inherited);
     let global: Vec<_> = command.get_arguments().filter(|it| it.is_global_set()).collect();
@@ -69,7 +71,9 @@ fn arguments(command: &Command, inherited: &[&Arg]) -> String {
     let is_own = |argument: &&Arg| {
         !argument.is_hide_set()
             && !matches!(argument.get_action(), ArgAction::Help | ArgAction::Version)
-            && inherited.iter().all(|it| it.get_id() != argument.get_id())
+            && inherited
+                .iter()
+                .all(|it| it.get_id() != argument.get_id() || meaning(it) != meaning(argument))
     };
     let mut own: Vec<_> = command.get_arguments().filter(is_own).collect();
     own.sort_by_key(|argument| !argument.is_positional());

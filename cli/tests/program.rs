@@ -52,8 +52,8 @@ fn help_manual_pages_and_completions_have_the_new_forms_only() {
     let pages = tempfile::tempdir().unwrap();
     printed(&["manual", pages.path().to_str().unwrap()]);
     let has_page = |name: &str| pages.path().join(format!("tributary-{name}.1")).is_file();
-    let (help, completions) = (printed(&["--help"]), printed(&["completions", "bash"]));
-    assert!(help.contains("\nAccounts:\n  accounts "), "{help}");
+    let (help, completions) = (printed(&["help", "all"]), printed(&["completions", "bash"]));
+    assert!(printed(&["--help"]).contains("\n  consortium "));
     assert!(has_page("merchants-show") && completions.contains(",statement)"));
     for (name, is_new) in [
         ("merchants", true),
@@ -61,7 +61,10 @@ fn help_manual_pages_and_completions_have_the_new_forms_only() {
         ("merchant", false),
         ("statement", false),
         ("capture", false),
-        ("chains", false),
+        ("chains", true),
+        ("legal-orders", true),
+        ("chain", false),
+        ("accounts", false),
     ] {
         assert_eq!(help.contains(&format!("\n  {name} ")), is_new, "{name}");
         assert_eq!(completions.contains(&format!(" tributary,{name})")), is_new, "{name}");

@@ -74,9 +74,28 @@ fn old_forms_print_what_the_new_ones_print_also_for_names_that_look_like_verbs()
 }
 
 #[test]
+fn resources_are_listed_and_shown() {
+    let cluster = with_accounts(SMALL);
+    let hold = cluster.id_of("holds create c1 m1 5.00 --idempotency-key k");
+    cluster.says(&format!("holds capture {hold} 2.00"), 0, &[]);
+    cluster.says("index update", 0, &[]);
+    cluster.says("holds list", 0, &[&hold]);
+    // The old form `holds CUSTOMER` keeps its meaning.
+    cluster.says("customers open list --currency GBP", 0, &[]);
+    assert_eq!(cluster.json(&["holds", "list"]), json!([]));
+    cluster.says("holds list --state open", 0, &[&hold]);
+    cluster.says(&format!("holds void {hold}"), 0, &[]);
+    cluster.says(&format!("holds show {hold}"), 0, &["voided c1 m1 5.00 GBP 2.00 GBP 3.00 GBP"]);
+    cluster.says("customers statement c1", 0, &["8.00"]);
+    assert_eq!(cluster.json(&["assets", "show", "gbp"])["currency"], "GBP");
+    assert_eq!(cluster.json(&["chains", "show", "1"])["chain"], 1);
+    cluster.says("chains show 99", 1, &["no entry has the chain 99"]);
+}
+
+#[test]
 fn mistakes_get_the_next_step() {
     let cluster = with_accounts(SMALL);
-    cluster.says("merchants show c1", 1, &["c1 is a customer: see `accounts show c1`"]);
+    cluster.says("merchants show c1", 1, &["c1 is a customer: see `customers show c1`"]);
     cluster.says("pay c1 M1 5", 1, &["did you mean m1?"]);
     cluster.says("pay C1 m1 5", 1, &["did you mean c1?"]);
     cluster.says("pay c1 m1 2.5", 2, &["GBP has exactly 2 decimals"]);

@@ -135,7 +135,7 @@ fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
         ("chain move --slots 9-16384 --to 1", 2, "0-16383"),
         ("chain cancel 4", 0, "cancelled"),
         ("chain add --id 4", 1, "above 4"),
-        ("operations abort 1", 1, "no move 1 is under way; `chain cancel`"),
+        ("operations abort 1", 1, "no move 1 is under way; `chains cancel`"),
     ] {
         cluster.says(line, code, &[sentence]);
     }

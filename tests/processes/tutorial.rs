@@ -16,7 +16,7 @@ const READERS_URL: &str = "http://127.0.0.1:8080";
 
 /// The other commands that keep a terminal, each with what it logs once it is ready.
 const SERVERS: [(&str, &str); 2] =
-    [("tributary dealer serve", "quoting as"), ("tributary messages listen", "Listening.")];
+    [(" serve ", "quoting as"), ("tributary messages listen", "Listening.")];
 
 /// A shell in `folder`, with the program under test first on its path.
 fn shell(folder: &Path, script: &str) -> Command {
@@ -96,7 +96,7 @@ pub fn follow_page(name: &str, folder: &Path) -> usize {
             gateway = Some(Gateway::start(folder, &command));
             continue;
         }
-        if let Some((_, ready)) = SERVERS.iter().find(|it| command.starts_with(it.0)) {
+        if let Some((_, ready)) = SERVERS.iter().find(|it| command.contains(it.0)) {
             let server = Background::start(shell(folder, &format!("exec {command}")));
             server.logs(ready);
             servers.push(server);

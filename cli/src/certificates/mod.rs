@@ -33,7 +33,7 @@ enum CertificatesCommand {
     /// Write a new certificate and its configuration to a directory, for use with --cluster.
     #[command(subcommand)]
     Issue(issue::Holder),
-    /// Make every process refuse a certificate, for good.
+    /// Make every process refuse a certificate, permanently.
     ///
     /// Exit code 0: every process of the topology has confirmed. 3: not all; repeat the command.
     Revoke(revoke::RevokeArguments),

@@ -30,7 +30,7 @@ pub struct NeedsResolution {
 pub struct GoverningKey {
     /// The file with your governing key, or its PKCS#11 URI. By default governing.key in the
     /// cluster's directory.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "key-file", alias = "key", value_name = "FILE")]
     key: Option<PathBuf>,
 }
 
@@ -40,7 +40,7 @@ impl GoverningKey {
     }
 
     pub fn read(&self, root: &Path) -> Result<Signer> {
-        Signer::open(&self.path(root)).context("this needs your governing key: see --key")
+        Signer::open(&self.path(root)).context("this needs your governing key: see --key-file")
     }
 }
 
@@ -88,7 +88,8 @@ pub async fn pass_alone(client: &Client, root: &Path, actions: Vec<AdminAction>)
     let key = key.path(root).exists().then(|| key.read(root)).transpose()?;
     let Some(key) = key.filter(|key| check_voter(&needed, key).is_ok()) else {
         let voters = voters(&needed);
-        let needs = format!("{voters}. With it, write `propose --key FILE --` before the command");
+        let needs =
+            format!("{voters}. With it, write `propose --key-file FILE --` before the command");
         bail!(NeedsResolution { actions, needs });
     };
     let resolution = draft(&view, actions, OWN_RESOLUTION_LASTS);

@@ -114,7 +114,7 @@ pub enum ChangeCommand {
         /// The member's name.
         name: AccountName,
     },
-    /// Let an institution leave for good. Unless it approves, this waits as long as a recovery.
+    /// Let an institution leave permanently. Unless it approves, this waits as long as a recovery.
     #[command(alias = "leave")]
     Remove {
         /// The institution's name.

@@ -22,7 +22,7 @@ use crate::output::{Format, Rows, cells, print};
 pub enum TrustCommand {
     /// Show each member's CAs, the auditors, and the nodes and relays that are assigned to a member.
     Trust,
-    /// Let a further CA certify your own processes, front-ends and merchants.
+    /// Let another CA certify your own processes, front-ends and merchants.
     AddCa {
         /// The CA's certificate, as PEM.
         file: PathBuf,

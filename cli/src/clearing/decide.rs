@@ -23,7 +23,7 @@ pub enum Decision {
         /// Its name or number.
         institution: String,
     },
-    /// From now on, refuse payments that exceed a member's cover. This cannot be undone.
+    /// From now on, refuse payments that exceed a member's collateral. This cannot be undone.
     Enforce,
     /// Change the largest supply of an asset with one issuer. Needs --currency.
     Supply {

@@ -34,7 +34,7 @@ pub struct ClearingArguments {
 
 #[derive(Debug, Subcommand)]
 enum ClearingCommand {
-    /// Show cover, position and headroom. A member sees its own; the agent and auditors see all.
+    /// Show collateral, position and headroom. A member sees its own; the agent and auditors see all.
     Positions,
     /// List the closed windows, newest first, or show one.
     Windows {

@@ -15,7 +15,7 @@ use crate::times::iso;
 
 #[derive(Debug, Subcommand)]
 pub enum WireCommand {
-    /// As the agent: add cover that has arrived, or remove cover before you wire it back.
+    /// As the agent: add collateral that has arrived, or remove it before you wire it back.
     Cover {
         #[command(flatten)]
         wire: WireArguments,
@@ -59,8 +59,8 @@ pub enum WireCommand {
 pub struct WireArguments {
     /// The member's name or number.
     member: String,
-    /// Your name for the wire, such as the bank's reference. A key counts once, for ever.
-    #[arg(long)]
+    /// Your name for the wire, such as the bank's reference. Each counts only once, and never expires.
+    #[arg(long = "wire-reference", alias = "key", value_name = "TEXT")]
     key: WireKey,
 }
 

@@ -52,7 +52,7 @@ impl LocalCluster {
         Ok(Some(Self { layout, lock, prefix }))
     }
 
-    /// The chain of a `chain add` that has not ended.
+    /// The chain of a `chains add` that has not ended.
     pub fn unfinished(&self) -> Option<ChainId> {
         fs::read_to_string(self.layout.run().join(UNFINISHED)).ok()?.parse().ok()
     }

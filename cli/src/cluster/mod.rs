@@ -64,7 +64,7 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     if exists {
         tracing::info!(dir = %root.display(), "exists: resuming it as it was created");
         if !arguments.engine.is_raft() {
-            tracing::warn!("--engine changes no chain that exists: `chain engine` does that");
+            tracing::warn!("--engine changes no chain that exists: `chains engine` does that");
         }
     } else {
         create::create(root, arguments)?;

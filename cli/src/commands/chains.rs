@@ -1,4 +1,4 @@
-//! `chain list`: every chain with its leader, height and channels.
+//! `chains list`: every chain with its leader, height and channels.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tributary_service::Topology;
 use super::if_known;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
-use crate::output::{Format, Rows, print};
+use crate::output::{Format, Rows, print_all_or_one};
 
 /// Longer than an election. A chain that is stuck does not hold up the others' rows.
 const CHANNELS_WAIT: Duration = Duration::from_secs(3);
@@ -93,8 +93,13 @@ pub fn rows(states: &[ChainState]) -> Rows {
     rows
 }
 
-/// Prints every chain with its channels.
-pub async fn run(client: &Client, root: &Path, format: Format) -> Result<()> {
+/// Prints every chain, or the wanted one, with its channels.
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    wanted: Option<ChainId>,
+    format: Format,
+) -> Result<()> {
     let topology = Topology::load(&Layout::new(root).topology())?;
 
     let mut states = states(client, &topology).await?;
@@ -116,5 +121,5 @@ pub async fn run(client: &Client, root: &Path, format: Format) -> Result<()> {
             answer => state.channels = answer?.value,
         }
     }
-    print(format, &rows(&states), &states)
+    print_all_or_one(format, rows(&states), &states, &["chain"], wanted)
 }

@@ -1,4 +1,4 @@
-//! `accounts level` and `accounts tag`, and what `accounts show` tells of limits and orders.
+//! `customers level` and `customers tag`, and what `customers show` tells of limits and orders.
 
 use std::path::Path;
 
@@ -18,7 +18,7 @@ use crate::policy::label;
 
 #[derive(Debug, Subcommand)]
 pub enum LevelCommand {
-    /// Set how well you have identified its owner. Policies give the numbers their meaning.
+    /// Set a customer's KYC tier. Policies give the numbers their meaning.
     Level {
         /// Its name or id.
         name: Name,
@@ -72,7 +72,7 @@ pub async fn run(
     print(format, &rows, &document)
 }
 
-/// The lines and the field `compliance` of `accounts show`. `None` for an account that has nothing of it.
+/// The lines and the field `compliance` of `customers show`. `None` for an account that has nothing of it.
 pub async fn describe(client: &Client, customer: &Found) -> Result<Option<(Vec<String>, Value)>> {
     let found = match client.compliance().account(customer.id).await {
         // Older programs have no policies.
@@ -115,10 +115,10 @@ pub async fn describe(client: &Client, customer: &Found) -> Result<Option<(Vec<S
         )
     }));
     let Restriction { is_blocked, amount } = restriction;
-    lines.extend(is_blocked.then(|| "blocked by an order: see `orders list`".to_owned()));
+    lines.extend(is_blocked.then(|| "blocked by an order: see `legal-orders list`".to_owned()));
     lines.extend(
         (!amount.is_zero())
-            .then(|| format!("{} blocked by order: see `orders list`", money(amount))),
+            .then(|| format!("{} blocked by order: see `legal-orders list`", money(amount))),
     );
     let policies: Vec<_> =
         policies.iter().map(|it| json!({ "policy": it.0, "version": it.1 })).collect();

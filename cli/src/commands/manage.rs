@@ -1,4 +1,4 @@
-//! The verbs of `accounts` and `merchants` that change one: open, freeze, reopen, close, and a merchant's float.
+//! The verbs of `customers` and `merchants` that change one: open, freeze, reopen, close, and a merchant's float.
 
 use std::path::Path;
 
@@ -74,7 +74,7 @@ pub enum StatusCommand {
         /// Its name or id.
         name: Name,
     },
-    /// Close it for good. A customer's account must be empty; a merchant can still withdraw.
+    /// Close it permanently. A customer's account must be empty; a merchant can still withdraw.
     Close {
         /// Its name or id.
         name: Name,

@@ -15,7 +15,7 @@ use super::manage::{self, MerchantChange};
 use super::merchant::{self, MerchantArguments};
 use super::statement::{self, StatementArguments};
 use crate::names::profile::{self, UpdateArguments};
-use crate::names::{Name, customers, find_merchant, labels};
+use crate::names::{Name, PartyType, customers, find_merchant, labels};
 use crate::output::{Extended, Format, Rows, cells, print};
 
 const COLUMNS: &[&str] = &[
@@ -91,7 +91,9 @@ pub async fn run(
     match command {
         MerchantsCommand::List(it) => list(client, root, &it, format).await,
         MerchantsCommand::Show(it) => merchant::run(client, root, &it, format).await,
-        MerchantsCommand::Statement(it) => statement::run(client, root, &it, format).await,
+        MerchantsCommand::Statement(it) => {
+            statement::run(client, root, &it, PartyType::Merchant, format).await
+        }
         MerchantsCommand::Update { texts, sees_customers } => {
             let found = find_merchant(client, root, &texts.name).await?;
             profile::update(

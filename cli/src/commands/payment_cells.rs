@@ -1,4 +1,4 @@
-//! The columns that `accounts show` and `payments show` both have.
+//! The columns that `customers show` and `payments show` both have.
 
 use tributary_client::{Client, Payment, Position, TimeMs};
 use tributary_reports::PaymentWords;

@@ -60,7 +60,7 @@ pub async fn run(client: &Client, arguments: &RatesArguments, format: Format) ->
     }
     print(format, &rows, &json!({ "prices": documents, "silent": silent }))?;
     if book.dealers.is_empty() && book.silent.is_empty() {
-        tell("There is no dealer: `tributary dealer register` makes one.");
+        tell("There is no dealer: `tributary dealers register` makes one.");
     } else if documents.is_empty() && to.is_some() {
         tell(
             "No dealer has this price. `tributary quote` also tries paths through other currencies.",

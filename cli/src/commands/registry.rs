@@ -18,12 +18,18 @@ use crate::connect::connect;
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::keys::print_key;
 use crate::names::parse_currency;
-use crate::output::{Format, Rows, print};
+use crate::output::{Format, Rows, print, print_all_or_one};
 
 #[derive(Debug, Subcommand)]
 pub enum AssetsCommand {
     /// List all assets.
     List,
+    /// Show one asset.
+    Show {
+        /// Its code, such as GBP.
+        #[arg(value_parser = parse_currency)]
+        code: AssetCode,
+    },
     /// Add an asset. It can never be changed or removed.
     Add {
         /// Its code of ISO 4217, such as JPY, or a private one, such as X-MILES.
@@ -42,12 +48,17 @@ pub enum AssetsCommand {
 pub enum InstitutionsCommand {
     /// List all institutions.
     List,
+    /// Show one institution.
+    Show {
+        /// Its name or number.
+        institution: String,
+    },
     /// Add an institution. It can never be removed, but its keys can be revoked.
     Add {
         /// Its name: no number, and without a slash.
         name: AccountName,
         /// A public key that signs its batches. Repeat the option for several keys.
-        #[arg(long = "key", value_name = "KEY", required = true)]
+        #[arg(long = "public-key", alias = "key", value_name = "KEY", required = true)]
         keys: Vec<PublicKey>,
         /// Its number in certificates. By default the next one.
         #[arg(long)]
@@ -89,6 +100,7 @@ pub async fn assets(
     format: Format,
 ) -> Result<()> {
     let mut assets = client.assets().await.map_err(unreadable)?;
+    let wanted = if let AssetsCommand::Show { code } = command { Some(code) } else { None };
     if let AssetsCommand::Add { code, decimals, backing } = command {
         let (id, given) = match assets.iter().find(|known| known.code == code) {
             Some(known) if decimals.is_none_or(|it| it == known.scale) => {
@@ -110,7 +122,7 @@ pub async fn assets(
         rows.push(vec![code.to_string(), scale.to_string(), id.to_string()]);
         documents.push(json!({ "currency": code, "decimals": scale, "number": id }));
     }
-    print(format, &rows, &documents)
+    print_all_or_one(format, rows, &documents, &["currency"], wanted)
 }
 
 /// `root` is called only by commands that need a cluster.
@@ -121,13 +133,17 @@ pub async fn institutions(
 ) -> Result<()> {
     let read = async || Institutions::of(connect(&root()).await?).await;
     match command {
-        InstitutionsCommand::List => list(&read().await?.all, format),
+        InstitutionsCommand::List => list(&read().await?.all, None, format),
+        InstitutionsCommand::Show { institution } => {
+            list(&read().await?.all, Some(&institution), format)
+        }
         InstitutionsCommand::Add { name, keys, number, operator } => {
             let known = read().await?;
             let entry =
                 InstitutionEntry { id: known.number_for(name, number)?, name, keys, operator };
             list(
                 &[known.change(&root(), entry.id, RegistryChange::Institution(entry)).await?],
+                None,
                 format,
             )
         }
@@ -224,7 +240,7 @@ fn unreadable(error: AskError) -> anyhow::Error {
     }
 }
 
-fn list(institutions: &[InstitutionEntry], format: Format) -> Result<()> {
+fn list(institutions: &[InstitutionEntry], wanted: Option<&str>, format: Format) -> Result<()> {
     let mut rows = Rows::new(&["institution", "number", "operator", "keys"]);
     let mut documents = Vec::new();
     for InstitutionEntry { id, name, keys, operator } in institutions {
@@ -237,7 +253,7 @@ fn list(institutions: &[InstitutionEntry], format: Format) -> Result<()> {
         documents
             .push(json!({ "institution": name, "number": id, "operator": operator, "keys": keys }));
     }
-    print(format, &rows, &documents)
+    print_all_or_one(format, rows, &documents, &["institution", "number"], wanted)
 }
 
 fn list_keys(institutions: &[InstitutionEntry], format: Format) -> Result<()> {

@@ -40,9 +40,9 @@ const TOO_OLD: &str = "a router or node is too old for this: upgrade the program
 
 #[derive(Debug, Subcommand)]
 pub enum RulesCommand {
-    /// Show the version of the rules on every chain, its limits, and how much of them is used.
+    /// Show the protocol version on every chain, its limits, and how much of them is used.
     Show,
-    /// Switch every chain to the newest rules while payments go on. There is no way back.
+    /// Switch every chain to the newest protocol version while payments go on. There is no way back.
     ///
     /// It refuses until every replica answers and knows the version. If it is interrupted, repeat it.
     Upgrade {

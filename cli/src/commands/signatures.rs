@@ -57,7 +57,7 @@ pub struct SignArguments {
     /// The file that --signatures or --approvals has made.
     file: PathBuf,
     /// Your secret key.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "key-file", alias = "key", value_name = "FILE")]
     key: PathBuf,
     /// Do not ask before signing.
     #[arg(long)]
@@ -242,7 +242,7 @@ impl SignatureOptions {
                     ClaimedNames::read(client, root, &file.subject.accounts()?, typed).await;
                 file.write(path)?;
                 format!(
-                    "Each further signer runs `tributary sign {} --key FILE`. Then repeat this command",
+                    "Each further signer runs `tributary sign {} --key-file FILE`. Then repeat this command",
                     path.display()
                 )
             }
@@ -297,7 +297,8 @@ impl ApprovalOptions {
 fn expiry(client: &Client, request: &Request, stored: Option<&SignatureFile>) -> Result<TimeMs> {
     let Some(latest) = client.joint_expiry(request) else {
         bail!(WrongUsage(
-            "signers sign a payment under its --key, so that it pays once: give one".to_owned()
+            "signers sign a payment under its --idempotency-key, so that it pays once: give one"
+                .to_owned()
         ));
     };
     let expires = stored.and_then(SignatureFile::expires).unwrap_or(latest);

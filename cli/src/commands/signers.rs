@@ -1,4 +1,4 @@
-//! The verbs of `accounts` that show, change and reset an account's keys.
+//! The verbs of `customers` that show, change and reset an account's keys.
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,12 +20,12 @@ use crate::times::{iso, parse_period, period_text};
 
 #[derive(Debug, Subcommand)]
 pub enum SignersCommand {
-    /// Show the keys that sign for it, and any reset of them.
+    /// Show an account's multisig keys, and any reset of them.
     Signers {
         /// Its name or id.
         name: Name,
     },
-    /// Set its keys. If it has keys already, they must sign this.
+    /// Set an account's multisig keys. If it has keys already, they must sign this.
     SetSigners {
         #[command(flatten)]
         new: NewSigners,
@@ -98,7 +98,7 @@ pub async fn run(
             })
         }
         (SignersCommand::ResetKeys { new, document }, _) => {
-            let old = present.as_ref().context("it has no keys: use `accounts set-signers`")?;
+            let old = present.as_ref().context("it has no keys: use `customers set-signers`")?;
             let missing = || WrongUsage("name the owner's application by --document".to_owned());
             let request = KeyReset {
                 signers: new.checked()?,
@@ -149,7 +149,7 @@ fn next_step_of_reset(old: &AccountSigners, request: KeyReset) -> Result<Signers
     let Some(reset) = &old.reset else { return Ok(SignersChange::RequestReset(request)) };
     ensure!(
         reset.request == request,
-        "another reset is open: end it first, with `accounts stop-reset`"
+        "another reset is open: end it first, with `customers stop-reset`"
     );
     Ok(SignersChange::CompleteReset(reset.allowed_from))
 }
@@ -186,8 +186,8 @@ fn show(found: Option<&AccountSigners>, format: Format) -> Result<()> {
     print(format, &rows, &found)?;
     if let Some(reset) = reset {
         tell(&format!(
-            "warning: a reset is open, for the application {}. From {}, the same `accounts reset-keys` \
-             completes it, unless `accounts stop-reset` ends it before. Then {}",
+            "warning: a reset is open, for the application {}. From {}, the same `customers reset-keys` \
+             completes it, unless `customers stop-reset` ends it before. Then {}",
             reset.request.document,
             iso(reset.allowed_from),
             in_words(&reset.request.signers)

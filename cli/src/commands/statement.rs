@@ -1,4 +1,4 @@
-//! `merchants statement`: a merchant's opening balance, movements and closing balance for a period.
+//! `statement` of `merchants` and `customers`: the opening balance, movements and closing balance for a period.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
@@ -10,13 +10,13 @@ use tributary_reports::statement::{self, StatementFile, TextSource};
 
 use super::texts;
 use crate::exit::{WrongUsage, tell};
-use crate::names::{Name, find_merchant, labels};
+use crate::names::{Name, PartyType, find_customer, find_merchant, labels};
 use crate::output::{Format, stdout_error};
 use crate::times::Period;
 
 #[derive(Debug, Args)]
 pub struct StatementArguments {
-    /// The merchant: its name, INSTITUTION/NAME, or its id.
+    /// The account: its name, INSTITUTION/MERCHANT, or its id.
     name: Name,
     #[command(flatten)]
     period: Period,
@@ -26,6 +26,7 @@ pub async fn run(
     client: &Client,
     root: &Path,
     StatementArguments { name, period }: &StatementArguments,
+    party: PartyType,
     format: Format,
 ) -> Result<()> {
     period.range()?;
@@ -40,7 +41,10 @@ pub async fn run(
         Format::Parquet => statement::Format::Parquet,
         Format::Pacs009 => bail!(crate::output::ONLY_WINDOWS),
     };
-    let merchant = find_merchant(client, root, name).await?.id;
+    let account = match party {
+        PartyType::Customer => find_customer(client, root, name).await?.id,
+        PartyType::Merchant => find_merchant(client, root, name).await?.id,
+    };
     let (period, zone) = (period.ends(), period.time_zone.clone());
     let source = match crate::database::open(root) {
         Ok(database) => Some(TextSource {
@@ -55,7 +59,7 @@ pub async fn run(
         }
     };
     let mut file =
-        StatementFile::open_in_zone(labels(client, root), merchant, period, zone, format, source)
+        StatementFile::open_in_zone(labels(client, root), account, period, zone, format, source)
             .await?;
     while let Some(part) = file.next_part().await? {
         io::stdout().write_all(&part).map_err(stdout_error)?;

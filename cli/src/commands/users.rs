@@ -1,4 +1,4 @@
-//! `accounts`: its verbs, and one customer's account with its newest payments.
+//! `customers`: its verbs, and one customer's account with its newest payments.
 
 mod list;
 
@@ -13,9 +13,10 @@ use tributary_reports::{Blocked, PaymentWords, PresentPayment, texts};
 use super::levels::{self, LevelCommand};
 use super::manage::{self, AccountChange};
 use super::signers::{self, SignersCommand};
+use super::statement::{self, StatementArguments};
 use super::{currency, if_known, payment_cells, word};
 use crate::names::profile::{self, UpdateArguments};
-use crate::names::{Found, HurriedLabels, Name, find_customer};
+use crate::names::{Found, HurriedLabels, Name, PartyType, find_customer};
 use crate::output::{Extended, Format, Rows, print, print_line};
 use crate::times::{Period, iso};
 
@@ -50,11 +51,13 @@ pub enum AccountsCommand {
     List(list::ListArguments),
     /// Show one customer's account and its newest payments.
     Show(AccountArguments),
+    /// Write a customer's statement: opening balance, movements, closing balance.
+    Statement(StatementArguments),
     #[command(flatten)]
     Change(AccountChange),
     /// Set a customer's display name, description or metadata.
     Update(UpdateArguments),
-    /// Erase a customer's name and texts, and those of its payments. The account stays.
+    /// Erase a customer's name, description and metadata, and those of its payments. The account stays.
     Erase {
         /// Its name or id.
         name: Name,
@@ -92,6 +95,9 @@ pub async fn run(
             profile::erase(client, root, &find_customer(client, root, &name).await?).await
         }
         AccountsCommand::Show(it) => show(client, root, &it, format).await,
+        AccountsCommand::Statement(it) => {
+            statement::run(client, root, &it, PartyType::Customer, format).await
+        }
         AccountsCommand::Keys(it) => signers::run(client, root, it, format).await,
         AccountsCommand::Levels(it) => levels::run(client, root, it, format).await,
         AccountsCommand::Change(it) => manage::accounts(client, root, it, format).await,

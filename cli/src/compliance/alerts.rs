@@ -1,4 +1,4 @@
-//! `alerts`: lists, follows and closes the alerts about the institution's accounts.
+//! `aml-alerts`: lists, follows and closes the alerts about the institution's accounts.
 
 use std::path::Path;
 
@@ -128,7 +128,7 @@ impl Session<'_> {
 
     async fn follow(&self, after: Option<AlertCursor>) -> Result<()> {
         if !matches!(self.format, Format::Table | Format::Json) {
-            return Err(WrongUsage("`alerts follow` writes text or JSON".to_owned()).into());
+            return Err(WrongUsage("`aml-alerts follow` writes text or JSON".to_owned()).into());
         }
         let mut after = match after {
             Some(cursor) => cursor.0,

@@ -1,4 +1,4 @@
-//! `hits`: lists and decides the queue of screening.
+//! `screening-hits`: lists and decides the queue of screening.
 
 use std::path::Path;
 
@@ -45,7 +45,7 @@ pub enum HitsCommand {
     Dismiss(HitDecision),
     /// Take a decision back.
     Reopen(HitDecision),
-    /// Erase the customer's name and the reason from a hit for good. Its state stays.
+    /// Erase the customer's name and the reason from a hit permanently. Its state stays.
     Erase {
         /// The hit's id.
         id: HitId,
@@ -87,7 +87,7 @@ pub async fn run(root: &Path, command: HitsCommand, format: Format) -> Result<()
     let hit = database.decide_hit(&id, state, &decision).await?.context(UNKNOWN)?;
     ensure!(
         hit.state == state,
-        "the hit is {} already: `tributary hits reopen` takes that back",
+        "the hit is {} already: `tributary screening-hits reopen` takes that back",
         hit.state.as_str()
     );
     show(hit, format)

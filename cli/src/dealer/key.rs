@@ -7,7 +7,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub struct KeyOption {
     /// The dealer's key: a file or a PKCS#11 URI. By default dealer.key in the directory of --cluster.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "key-file", alias = "key", value_name = "FILE")]
     key: Option<PathBuf>,
 }
 

@@ -1,4 +1,4 @@
-//! `dealer`: the keys under which quotes count. [`serve`] is a dealer that quotes from reference rates.
+//! `dealers`: the keys under which quotes count. [`serve`] is a dealer that quotes from reference rates.
 
 mod key;
 mod prices;
@@ -20,12 +20,12 @@ use self::key::KeyOption;
 use self::serve::ServeArguments;
 use crate::exit::{WrongUsage, tell};
 use crate::names::{Found, Name, find_merchant};
-use crate::output::{Format, Rows, cells, print, quoted};
+use crate::output::{Format, Rows, cells, print_all_or_one, quoted};
 use crate::policy;
 
 #[derive(Debug, Subcommand)]
 pub enum DealerCommand {
-    /// As the operator, let institutions register dealers. It is needed once, and not under a charter.
+    /// As the operator, let institutions register FX providers. It is needed once, and not under a charter.
     Allow,
     /// Let a key sign quotes for your merchants, one for each currency. It replaces their earlier key.
     ///
@@ -43,9 +43,14 @@ pub enum DealerCommand {
         #[arg(required = true, value_name = "MERCHANT")]
         merchants: Vec<Name>,
     },
-    /// List the merchants of all dealers.
+    /// List the merchants of all FX providers.
     List,
-    /// Tell prices and sign quotes from a file of reference rates, until Ctrl-C or SIGTERM.
+    /// Show one merchant of an FX provider.
+    Show {
+        /// Its name or id.
+        merchant: String,
+    },
+    /// Publish prices and sign quotes from a file of reference rates, until Ctrl-C or SIGTERM.
     Serve(Box<ServeArguments>),
 }
 
@@ -62,9 +67,10 @@ pub async fn run(
         }
         DealerCommand::Revoke { merchants } => revoke(client, root, &merchants).await?,
         DealerCommand::List => {}
+        DealerCommand::Show { merchant } => return list(client, Some(merchant), format).await,
         DealerCommand::Serve(_) => unreachable!("it has a runtime of its own"),
     }
-    list(client, format).await
+    list(client, None, format).await
 }
 
 async fn allow(client: &Client, root: &Path) -> Result<()> {
@@ -89,7 +95,7 @@ async fn register(client: &Client, root: &Path, names: &[Name], key: &KeyOption)
     let advice = check_dealer(client, accounts).await?;
     set_key(client, root, &merchants, Some(public)).await?;
     advice.iter().for_each(|line| tell(line));
-    tell(&format!("The key is {}. `tributary dealer serve` quotes with it.", keys::shown(&path)));
+    tell(&format!("The key is {}. `tributary dealers serve` quotes with it.", keys::shown(&path)));
     Ok(())
 }
 
@@ -151,13 +157,13 @@ async fn set_key(
     let applied = policy::apply(client, root, ComplianceChange::SetDealerKey(change)).await;
     applied.map_err(|error| match error.downcast_ref().and_then(OperationError::code) {
         Some(OutcomeCode::Unauthorized) => {
-            error.context("the operator must first run `tributary dealer allow`")
+            error.context("the operator must first run `tributary dealers allow`")
         }
         _ => error,
     })
 }
 
-async fn list(client: &Client, format: Format) -> Result<()> {
+async fn list(client: &Client, wanted: Option<String>, format: Format) -> Result<()> {
     let (institutions, mut all) = (InstitutionNames::read(client).await?, Vec::new());
     for (account, key) in client.compliance().in_force().await?.dealers {
         let merchant = client.merchant_profile(account).await?;
@@ -179,5 +185,5 @@ async fn list(client: &Client, format: Format) -> Result<()> {
         let (account, key) = (account.to_string(), dealer.key.to_string());
         rows.push(cells![at, topic, code, name.as_str(), account, key]);
     }
-    print(format, &rows, &documents)
+    print_all_or_one(format, rows, &documents, &["merchant", "account"], wanted)
 }

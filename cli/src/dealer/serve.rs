@@ -1,4 +1,4 @@
-//! `dealer serve`: answers the messages to a dealer, and keeps its prices up to date.
+//! `dealers serve`: answers the messages to a dealer, and keeps its prices up to date.
 //!
 //! It stores no quotes. So it can be killed at any time, and several processes with one key take turns.
 
@@ -94,7 +94,7 @@ async fn serve(root: &Path, arguments: &ServeArguments) -> Result<()> {
     let advice = |old| anyhow!("{old}: get newer ones, or give --any-age to try these");
     options.check_age(file.current.day).map_err(advice)?;
     let signer = Signer::open(&arguments.key.path(root))
-        .context("cannot open the dealer's key, which `tributary dealer register` makes")?;
+        .context("cannot open the dealer's key, which `tributary dealers register` makes")?;
     let metrics = telemetry::install_metrics()?;
     telemetry::describe_metrics(HELP);
     let client = connect(root).await?;

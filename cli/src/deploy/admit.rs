@@ -30,7 +30,7 @@ pub struct AdmitArguments {
     /// The requests of `deploy init`, with --join, --new-member or --for-chain.
     #[arg(required = true, value_name = "REQUEST")]
     requests: Vec<PathBuf>,
-    /// For a further validator of a running chain: its number, which that chain has never used.
+    /// For another validator of a running chain: its number, which that chain has never used.
     #[arg(long, value_name = "NUMBER")]
     validator: Option<u16>,
     #[command(flatten)]
@@ -226,7 +226,7 @@ fn place(
     let Some(first) = known.validator_set(chain) else {
         let keys = requests.iter().filter_map(|it| it.validator_keys.get(&chain));
         let keys = keys.map(ToString::to_string).collect::<Vec<_>>().join(",");
-        bail!("there is no chain {chain}: first run `chain add --id {chain} --validators {keys}`");
+        bail!("there is no chain {chain}: first run `chains add --id {chain} --validators {keys}`");
     };
     if known.added_chain(chain).is_some_and(|added| added.status == ChainStatus::Cancelled) {
         bail!("chain {chain} was cancelled: repeat `deploy init` for another one");

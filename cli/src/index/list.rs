@@ -19,6 +19,7 @@ use crate::names::{Name, find_customer, find_merchant, labels};
 use crate::output::{Cell, Format, Rows, movement_cell, print};
 use crate::times::{Period, iso};
 
+const LIMIT_DEFAULT: u32 = 100;
 const PAGE_ENTRIES: usize = 1_000;
 const COLUMNS: &[&str] = &[
     "id",
@@ -49,14 +50,8 @@ const HOLD_TABLE: &[&str] =
 
 #[derive(Debug, Args)]
 pub struct ListArguments {
-    /// Only those of this customer.
-    #[arg(long)]
-    customer: Option<Name>,
-    /// Only those of this merchant.
-    #[arg(long)]
-    merchant: Option<Name>,
-    /// payment, refund, payout, transfer, issue or redeem.
-    #[arg(long, value_parser = parse_word::<PaymentKind>)]
+    /// payment, refund, payout, transfer, deposit or withdrawal.
+    #[arg(long, value_parser = parse_kind)]
     kind: Option<PaymentKind>,
     /// committed, pending, refused, held, voided or all. By default the first two.
     #[arg(long, value_parser = parse_word::<Status>)]
@@ -64,6 +59,19 @@ pub struct ListArguments {
     /// Only holds that are open, captured, voided or expired.
     #[arg(long, value_name = "STATE", conflicts_with_all = ["status", "kind"])]
     hold_state: Option<HoldState>,
+    #[command(flatten)]
+    search: Search,
+}
+
+/// The options that `payments list` and `holds list` share.
+#[derive(Debug, Clone, Args)]
+pub struct Search {
+    /// Only those of this customer.
+    #[arg(long)]
+    customer: Option<Name>,
+    /// Only those of this merchant.
+    #[arg(long)]
+    merchant: Option<Name>,
     /// As it was sent, or as it is shown.
     #[arg(long)]
     reference: Option<String>,
@@ -73,7 +81,7 @@ pub struct ListArguments {
     #[command(flatten)]
     period: Period,
     /// The most rows to show.
-    #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..=100_000))]
+    #[arg(long, default_value_t = LIMIT_DEFAULT, value_parser = value_parser!(u32).range(1..=100_000))]
     limit: u32,
 }
 
@@ -83,10 +91,10 @@ pub async fn run(root: &Path, arguments: &ListArguments, format: Format) -> Resu
     let has_holds = filter.hold_state.is_some() || filter.status == Some(Status::Held);
     let mut rows = Rows::new(COLUMNS).in_table(if has_holds { HOLD_TABLE } else { PAYMENT_TABLE });
     let (mut labels, mut documents, mut cursor) = (labels(&client, root), Vec::new(), None);
-    let (mut coverage, limit) = (index.coverage().await?, arguments.limit as usize);
+    let (mut coverage, limit) = (index.coverage().await?, arguments.search.limit as usize);
     loop {
         let count = PAGE_ENTRIES.min(limit - documents.len());
-        let page = index.list(&filter, &arguments.metadata, cursor, count).await?;
+        let page = index.list(&filter, &arguments.search.metadata, cursor, count).await?;
         let payments: Vec<_> = page.entries.iter().map(|it| it.payment).collect();
         let accounts: Vec<_> = payments.iter().flat_map(|it| [it.debit, it.credit]).collect();
         labels.prefetch(&accounts).await;
@@ -113,18 +121,34 @@ pub async fn run(root: &Path, arguments: &ListArguments, format: Format) -> Resu
     Ok(())
 }
 
+impl Search {
+    pub const fn is_given(&self) -> bool {
+        let Self { customer, merchant, reference, metadata, period, limit } = self;
+        customer.is_some()
+            || merchant.is_some()
+            || reference.is_some()
+            || !metadata.is_empty()
+            || period.is_given()
+            || *limit != LIMIT_DEFAULT
+    }
+}
+
 impl ListArguments {
+    pub const fn of_holds(state: HoldState, search: Search) -> Self {
+        Self { kind: None, status: None, hold_state: Some(state), search }
+    }
+
     async fn filter(&self, client: &Client, root: &Path) -> Result<Filter> {
-        self.period.range()?;
+        self.search.period.range()?;
         let Self { kind, status, hold_state, .. } = *self;
-        let (from, before) = self.period.ends();
-        let references = self.reference.as_deref().map(references_of).unwrap_or_default();
+        let (from, before) = self.search.period.ends();
+        let references = self.search.reference.as_deref().map(references_of).unwrap_or_default();
         let mut filter =
             Filter { kind, status, hold_state, references, from, before, ..Filter::default() };
-        if let Some(name) = &self.customer {
+        if let Some(name) = &self.search.customer {
             filter.customer = Some(find_customer(client, root, name).await?.id);
         }
-        if let Some(name) = &self.merchant {
+        if let Some(name) = &self.search.merchant {
             filter.merchant = Some(find_merchant(client, root, name).await?.id);
         }
         Ok(filter)
@@ -166,6 +190,16 @@ fn cell(client: &Client, entry: &Entry, document: &Value, column: &str, format: 
         }
         (_, Value::Object(_)) => document[column].to_string().into(),
         (_, value) => value.as_str().into(),
+    }
+}
+
+/// Also accepts the ledger's words `issue` and `redeem`, which the field `kind` has.
+fn parse_kind(text: &str) -> Result<PaymentKind, &'static str> {
+    match text {
+        "deposit" => Ok(PaymentKind::Issue),
+        "withdrawal" => Ok(PaymentKind::Redeem),
+        _ => parse_word(text)
+            .map_err(|_| "expected payment, refund, payout, transfer, deposit or withdrawal"),
     }
 }
 

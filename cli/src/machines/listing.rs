@@ -58,7 +58,7 @@ impl<'a> Listing<'a> {
     pub async fn read(client: &'a Client, root: &'a Path) -> Result<Self> {
         ensure!(
             Kind::of(Layout::of_whole(root).root()) != Kind::Local,
-            "a local cluster is one machine: `chain add` and `validator` start and stop its nodes"
+            "a local cluster is one machine: `chains add` and `validators` start and stop its nodes"
         );
         let uses_bft = Topology::read_file(&Layout::new(root).topology())?.uses_bft;
         let mut listing = Self { client, root, proof: None, uses_bft };

@@ -30,6 +30,11 @@ use crate::output::Format;
 pub enum MachinesCommand {
     /// Show every machine's processes and validators.
     List,
+    /// Show one machine's processes and validators.
+    Show {
+        /// The machine's name.
+        machine: String,
+    },
     /// Move validators from the fullest machines to the emptiest, until they have about as many.
     Spread(DryRun),
     /// Give all validators of a machine to another one, and then remove it. It may be dead.
@@ -76,6 +81,12 @@ pub async fn run(
     let mut listing = Listing::read(client, root).await?;
     match command {
         MachinesCommand::List => return list(&listing.present().await?, format),
+        MachinesCommand::Show { machine } => {
+            let mut processes = listing.present().await?;
+            check_known(&processes, &machine)?;
+            processes.retain(|it| machine_of(it) == machine);
+            return list(&processes, format);
+        }
         MachinesCommand::Spread(DryRun { dry_run }) => {
             if !dry_run {
                 moves::finish_open(&mut listing).await?;

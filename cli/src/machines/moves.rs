@@ -62,7 +62,7 @@ pub async fn finish_open(listing: &mut Listing<'_>) -> Result<()> {
     for chain in active_chains(client, &read(client).await?.value) {
         if client.admin().validators(chain).await?.value.validators.change.is_some() {
             tell(&format!(
-                "Chain {chain} first finishes its change. `validator abort --chain {chain}` ends one that hangs."
+                "Chain {chain} first finishes its change. `validators abort --chain {chain}` ends one that hangs."
             ));
             finish(listing, chain).await?;
         }

@@ -125,7 +125,7 @@ pub async fn find_merchant(client: &Client, root: &Path, name: &Name) -> Result<
         AccountClass::User => "a customer",
         _ => "no merchant",
     };
-    bail!("{name} is {what}: see `accounts show {}`", quoted(&name.0))
+    bail!("{name} is {what}: see `customers show {}`", quoted(&name.0))
 }
 
 /// The account of this class and name at the client's institution.
@@ -261,7 +261,7 @@ fn next_step(wanted: &str, names: &[String]) -> String {
         others.map(|name| (typos(name), name)).filter(|(typos, _)| *typos <= TYPOS_MAX).collect();
     near.sort_unstable();
     let Some(&(fewest, _)) = near.first() else {
-        return "`accounts open` and `merchants open` make one".to_owned();
+        return "`customers open` and `merchants open` make one".to_owned();
     };
     let nearest = near.iter().filter(|(typos, _)| *typos == fewest).map(|(_, name)| *name);
     format!("did you mean {}?", nearest.take(SUGGESTIONS_MAX).collect::<Vec<_>>().join(" or "))
@@ -288,6 +288,6 @@ mod tests {
         assert_eq!(next_step("M1", &names), "did you mean m1?");
         assert_eq!(next_step("bakrey", &names), "did you mean bakery?");
         assert_eq!(next_step("m3", &names), "did you mean m1 or m2?");
-        assert!(next_step("butcher", &names).contains("accounts open"));
+        assert!(next_step("butcher", &names).contains("customers open"));
     }
 }

@@ -1,4 +1,4 @@
-//! `update` and `erase` of `accounts` and `merchants`: the texts that the database has of an account.
+//! `update` and `erase` of `customers` and `merchants`: the texts that the database has of an account.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! `orders`: a regulator blocks an account or an amount, seizes money, or lifts a block.
+//! `legal-orders`: a regulator blocks an account or an amount, seizes money, or lifts a block.
 
 mod account;
 pub mod regulators;
@@ -126,7 +126,7 @@ pub async fn run(
         ensure!(
             client.compliance().wait_for_floats(account.id, amount).await?,
             "nothing was seized: the merchant's money is in its floats. A block brings it back, so \
-             run `orders block` first, and then repeat this command"
+             run `legal-orders block` first, and then repeat this command"
         );
     }
     let operation = enforce(client, signed).await?;

@@ -10,7 +10,7 @@ use tributary_client::{AccountName, Client, PublicKey, Signers};
 use tributary_reports::InstitutionNames;
 
 use crate::exit::{WrongUsage, tell};
-use crate::output::{Format, Rows, cells, print};
+use crate::output::{Format, Rows, cells, print_all_or_one};
 
 #[derive(Debug, Subcommand)]
 pub enum RegulatorsCommand {
@@ -23,6 +23,11 @@ pub enum RegulatorsCommand {
     },
     /// List the regulators.
     List,
+    /// Show one regulator.
+    Show {
+        /// Its name.
+        name: AccountName,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -48,6 +53,7 @@ pub async fn run(
 ) -> Result<()> {
     let names = InstitutionNames::read(client).await?;
     let apply = async |it| crate::policy::apply(client, root, ComplianceChange::Appoint(it)).await;
+    let mut wanted = None;
     match command {
         RegulatorsCommand::Appoint(it) => apply(it.regulator(&names)?).await?,
         RegulatorsCommand::Dismiss { name } => {
@@ -55,9 +61,10 @@ pub async fn run(
             let found = all.find(|it| it.name == name);
             let found = found.with_context(|| format!("there is no regulator {name}"))?;
             apply(Regulator { institutions: Vec::new(), ..found }).await?;
-            tell("Its orders stay in force: see `tributary orders list --in-force`.");
+            tell("Its orders stay in force: see `tributary legal-orders list --in-force`.");
         }
         RegulatorsCommand::List => {}
+        RegulatorsCommand::Show { name } => wanted = Some(name),
     }
     let mut rows = Rows::new(&["regulator", "institutions", "threshold", "keys"]);
     let mut documents = Vec::new();
@@ -78,7 +85,7 @@ pub async fn run(
             json!({ "name": name, "institutions": institutions, "threshold": threshold, "keys": keys }),
         );
     }
-    print(format, &rows, &documents)
+    print_all_or_one(format, rows, &documents, &["regulator"], wanted)
 }
 
 impl Appointment {

@@ -100,7 +100,7 @@ pub async fn one(
     });
     match &all[..] {
         [order] => show(client, root, order, wanted.proof.as_deref(), format).await,
-        [] => bail!("the account has no order {}: see `orders list`", wanted.id),
+        [] => bail!("the account has no order {}: see `legal-orders list`", wanted.id),
         _ => bail!(WrongUsage("several regulators have used this id: give --regulator".to_owned())),
     }
 }

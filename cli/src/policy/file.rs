@@ -1,4 +1,4 @@
-//! `policy check` and `policy publish`: the commands that compile a file.
+//! `policies check` and `policies publish`: the commands that compile a file.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -81,7 +81,7 @@ pub async fn publish(
     if is_new {
         super::change::apply(client, root, ComplianceChange::Publish(table)).await?;
         let next = quoted(format!("{label}@{version}"));
-        tell(&format!("No account has it before `tributary policy release {next}`."));
+        tell(&format!("No account has it before `tributary policies release {next}`."));
     } else {
         tell("The newest version has the same rules, so nothing was published.");
     }

@@ -1,4 +1,4 @@
-//! `policy`: checks, tries, publishes and releases the rules in a file, and shows what is in force.
+//! `policies`: checks, tries, publishes and releases the rules in a file, and shows what is in force.
 
 mod change;
 pub mod effects;

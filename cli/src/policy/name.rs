@@ -50,7 +50,7 @@ impl PolicyName {
         let label = label(id, &names);
         let newest = view.published.iter().find(|it| it.0 == id).map(|it| it.1);
         let newest =
-            newest.with_context(|| format!("there is no policy {label}: see `policy list`"))?;
+            newest.with_context(|| format!("there is no policy {label}: see `policies list`"))?;
         ensure!(self.version <= Some(newest), "the newest version of {label} is {newest}");
         Ok(FoundPolicy { id, label, newest, view })
     }

@@ -1,4 +1,4 @@
-//! `policy release` and `policy withdraw`.
+//! `policies release` and `policies withdraw`.
 
 use std::path::Path;
 

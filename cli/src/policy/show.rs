@@ -1,4 +1,4 @@
-//! `policy list`, `policy show` and `policy history`.
+//! `policies list`, `policies show` and `policies history`.
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! `policy trace`: the versions that each account of a payment had when its chain tested it.
+//! `policies trace`: the versions that each account of a payment had when its chain tested it.
 
 use std::path::Path;
 

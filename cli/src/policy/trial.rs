@@ -1,4 +1,4 @@
-//! `policy try`: what a file would have done to the payments in the warehouse.
+//! `policies try`: what a file would have done to the payments in the warehouse.
 
 mod replay;
 

@@ -97,7 +97,7 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
 fn engine_note(view: &ClusterView) -> Option<&'static str> {
     let is_mixed = view.has_bft() && view.chains.iter().any(|chain| chain.engine.kind.is_raft());
     is_mixed.then_some(
-        "the bft chains believe what the raft chains sign. `tributary chain engine` switches one.",
+        "the bft chains believe what the raft chains sign. `tributary chains engine` switches one.",
     )
 }
 

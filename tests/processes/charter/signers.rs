@@ -18,7 +18,7 @@ fn the_example_of_the_page_works_and_lost_keys_are_reset_unless_one_objects() {
     alpha.says(&format!("pay acme supplier 121.00 {collected}"), 1, &["is for something else"]);
     alpha.says("pay acme supplier 1.00", 1, &["owner_signature_missing"]);
     let two = format!("--sign-with {at}/a.key --sign-with {at}/c.key");
-    alpha.says(&format!("pay acme supplier 1.00 {two}"), 2, &["--key"]);
+    alpha.says(&format!("pay acme supplier 1.00 {two}"), 2, &["--idempotency-key"]);
 
     let [(old_file, old), (new_file, new)] = ["old", "new"].map(|name| alpha.new_key(name));
     let set = format!("accounts set-signers acme {old} --allow-reset 1s");

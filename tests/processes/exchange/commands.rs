@@ -42,7 +42,7 @@ fn registration_names_what_is_missing(bank: &Bank) {
     bank.run("merchants open fx-EUR --currency EUR");
     let serve = format!("dealer serve --spread 1% --rates {}/rates.csv", shown(&bank.directory));
     bank.write_rates(&rates_of_today("0.80"));
-    bank.says(&serve, 1, &["`tributary dealer register` makes"]);
+    bank.says(&serve, 1, &["`tributary dealers register` makes"]);
     bank.says("dealer register fx-GBP", 2, &["two currencies at least"]);
     bank.says(&serve, 1, &["is not registered"]);
     bank.says("dealer register fx-GBP fx-EUR shop", 1, &["one merchant for each currency"]);

@@ -112,7 +112,7 @@ fn set_up(alpha: &Bank, bravo: &Bank, charlie: &Bank) -> Parties {
     alpha.run("assets add JPY");
     bravo.open_desks(&["GBP", "EUR"], 200_000);
     charlie.open_desks(&["EUR", "JPY"], 200_000);
-    bravo.says("dealer register fx-GBP fx-EUR", 1, &["must first run `tributary dealer allow`"]);
+    bravo.says("dealer register fx-GBP fx-EUR", 1, &["must first run `tributary dealers allow`"]);
     bravo.says("dealer allow", 1, &[]);
     alpha.run("dealer allow");
     bravo.says("dealer register fx-GBP charlie/fx-JPY", 1, &["belongs to another institution"]);

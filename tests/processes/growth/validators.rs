@@ -30,7 +30,7 @@ async fn old_payments_are_proved_and_refunded_when_all_first_validators_are_gone
     cluster.says("chain add --take-share", 0, &["Chain 4 is active"]);
     cluster.says("chain move --slots 0-16383 --to 4", 0, &[]);
     let on_drained = cluster.id_of("pay ann shop 3.00");
-    cluster.says("chain drain 4 --into 2", 0, &["validator replace"]);
+    cluster.says("chain drain 4 --into 2", 0, &["validators replace"]);
     cluster.says("validator replace 0 --chain 4 --node hf-2", 1, &["cannot host chain 4"]);
     cluster.says("validator replace 0 --chain 4 --node shard-1-2", 0, &["safe to switch it off"]);
     wait_until("the drained chain's node is stopped", WAIT, || cluster.pid("shard-4-1").is_none());

@@ -1,4 +1,4 @@
-//! `holds`: create, capture, void and list.
+//! `holds`: create, capture, void, list and show.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -7,16 +7,37 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{AmountText, Client, HoldReport, PaymentDraft, Request, SPLIT_LEGS_MAX};
+use tributary_client::{
+    AccountClass, AmountText, Client, HoldReport, PaymentDraft, Request, SPLIT_LEGS_MAX,
+};
+use tributary_database::index::HoldState;
+use tributary_reports::index::Index;
 
 use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
 use super::{TypedLeg, find_legs, typed_leg};
 use crate::commands::{self, currency};
 use crate::connect::connect;
-use crate::exit::WrongUsage;
-use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay, paying_customer};
+use crate::exit::{WrongUsage, tell};
+use crate::index::list::{ListArguments, Search};
+use crate::names::{
+    HurriedLabels, Name, find_customer, labels, merchant_to_pay, own, paying_customer,
+};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::{iso, parse_period};
+
+/// A table leaves out the first two.
+const SHOW_COLUMNS: &[&str] = &[
+    "id",
+    "currency",
+    "state",
+    "customer",
+    "merchant",
+    "amount",
+    "captured",
+    "released",
+    "remaining",
+    "until",
+];
 
 #[derive(Debug, Subcommand)]
 pub enum HoldCommand {
@@ -58,11 +79,23 @@ pub enum HoldCommand {
         #[command(flatten)]
         options: SubmitOptions,
     },
-    /// List the open holds on a customer's money.
+    /// List the open holds of one customer, or search those of all accounts in the index.
+    ///
+    /// If a customer is named "list", a bare `holds list` is about that customer. Scripts that want
+    /// all open holds should give `--state open`.
     List {
-        /// Its name or id.
-        customer: Name,
+        /// The customer whose open holds are read from the ledger: a name or an id.
+        #[arg(value_name = "CUSTOMER", conflicts_with_all = ["state", "customer", "merchant"])]
+        #[arg(conflicts_with_all = ["reference", "metadata", "from", "to", "limit"])]
+        name: Option<Name>,
+        /// open, captured, voided or expired. By default open.
+        #[arg(long)]
+        state: Option<HoldState>,
+        #[command(flatten)]
+        search: Search,
     },
+    /// Show a hold: its state, and how much is captured, released and left.
+    Show(Earlier),
 }
 
 pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<ExitCode> {
@@ -110,14 +143,70 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
             });
             voided.await
         }
-        HoldCommand::List { customer } => {
+        HoldCommand::List { name: Some(customer), .. } => {
             list(&connect(root).await?, root, customer, format).await.map(|()| ExitCode::SUCCESS)
         }
+        HoldCommand::List { name: None, state, search } => {
+            list_all(root, *state, search, format).await.map(|()| ExitCode::SUCCESS)
+        }
+        HoldCommand::Show(hold) => show(root, hold, format).await.map(|()| ExitCode::SUCCESS),
     }
 }
 
 async fn find(client: &Client, root: &Path, hold: &Earlier) -> Result<HoldReport> {
     hold.look_up(client, root, async |id, customer| client.find_hold(id, customer).await).await
+}
+
+async fn show(root: &Path, hold: &Earlier, format: Format) -> Result<()> {
+    let client = &connect(root).await?;
+    let report @ HoldReport { payment, remaining, .. } = find(client, root, hold).await?;
+    let index = Index::new(client, &crate::database::open(root)?);
+    let status = Box::pin(index.hold_status(&report)).await;
+    let state = status.map_or_else(|| "ended".to_owned(), |it| commands::word(it.state));
+    let (captured, released) = status.map(|it| (it.captured, it.released)).unzip();
+    let mut labels = HurriedLabels::new(client, root);
+    let (mut cells, mut document) = (Vec::new(), json!({}));
+    for (column, text) in [
+        ("id", payment.id.to_string()),
+        ("state", state),
+        ("customer", labels.of(payment.debit).await),
+        ("merchant", labels.of(payment.credit).await),
+        ("currency", currency(client, payment.asset)),
+        ("until", iso(report.until)),
+    ] {
+        document[column] = json!(text);
+        cells.push((column, text.into()));
+    }
+    for (column, amount) in [
+        ("amount", Some(payment.amount)),
+        ("captured", captured),
+        ("released", released),
+        ("remaining", Some(remaining)),
+    ] {
+        document[column] = json!(amount);
+        cells.push((column, amount.map(|it| client.money(it, payment.asset)).into()));
+    }
+    let mut rows = Rows::new(SHOW_COLUMNS).in_table(&SHOW_COLUMNS[2..]);
+    rows.push_named(cells);
+    print(format, &rows, &document)
+}
+
+async fn list_all(
+    root: &Path,
+    state: Option<HoldState>,
+    search: &Search,
+    format: Format,
+) -> Result<()> {
+    if state.is_none() && !search.is_given() {
+        // In the old form `holds CUSTOMER`, "list" is a name. That meaning comes first.
+        let client = connect(root).await?;
+        if own(&client, AccountClass::User, &"list".parse()?).await?.is_some() {
+            tell("note: these are the holds of the customer \"list\". For all, add --state open.");
+            return list(&client, root, &"list".parse().map_err(anyhow::Error::msg)?, format).await;
+        }
+    }
+    let arguments = ListArguments::of_holds(state.unwrap_or(HoldState::Open), search.clone());
+    crate::index::list::run(root, &arguments, format).await
 }
 
 async fn list(client: &Client, root: &Path, customer: &Name, format: Format) -> Result<()> {

@@ -57,13 +57,14 @@ pub struct PayArguments {
     name: Option<String>,
     /// Pay an exchange from `tributary quote`, in place of payer, payee and amount. A quote pays once.
     ///
-    /// If you may try again with a new quote, give each attempt the same --key. It expires after 24
+    /// If you may try again with a new quote, give each attempt the same --idempotency-key. It expires after 24
     /// hours, or after --keep-key.
     #[arg(long, value_name = "TEXT")]
     #[arg(conflicts_with_all = ["from", "address", "asset", "order", "payer_type", "payee_type"])]
     quote: Option<Offer>,
     /// The currency, if not that of the payer.
-    #[arg(long, visible_alias = "currency", value_parser = names::parse_currency)]
+    #[arg(long = "currency", alias = "asset", value_name = "CURRENCY")]
+    #[arg(value_parser = names::parse_currency)]
     asset: Option<AssetCode>,
     /// What the payer is, if a customer and a merchant have its name.
     #[arg(long, value_name = "TYPE")]
@@ -138,7 +139,10 @@ fn typed_legs(arguments: &PayArguments, to: &str) -> Result<Vec<TypedLeg>> {
     let legs: Vec<_> = to.split(',').map(leg).collect::<Result<_>>()?;
     ensure!(legs.len() <= SPLIT_LEGS_MAX, "a split has at most {SPLIT_LEGS_MAX} legs");
     // An order's id contains one payee. The same legs in another sequence would pay again.
-    ensure!(legs.len() == 1 || arguments.order.is_none(), "give a split --key instead of --order");
+    ensure!(
+        legs.len() == 1 || arguments.order.is_none(),
+        "give a split --idempotency-key instead of --order"
+    );
     let types = (arguments.payer_type, arguments.payee_type);
     let is_payment = types.0 != Some(PartyType::Merchant) && types.1 != Some(PartyType::Customer);
     ensure!(legs.len() == 1 || is_payment, SPLIT_RULE);

@@ -222,7 +222,9 @@ impl Report {
         match self.outcome.map(|it| (it.receipt.code, it.receipt.detail())) {
             Some((_, Detail::Fee(sum))) => tell(&format!("To agree to it, give: --fee-max {sum}")),
             Some((OutcomeCode::ApprovalMissing, _)) => {
-                tell("Give --key, and --approve-with or --approvals. --dry-run lists the signers.");
+                tell(
+                    "Give --idempotency-key, and --approve-with or --approvals. --dry-run lists the signers.",
+                );
             }
             _ => {}
         }

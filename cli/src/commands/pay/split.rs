@@ -21,7 +21,7 @@ use crate::output::{Format, Rows, cells, print};
 pub enum SplitCommand {
     /// Show the legs, their total, and what is refunded of each.
     Show(Earlier),
-    /// Refund what is left of every leg. A repetition pays no leg twice, and tries the failed ones again.
+    /// Refund what is left of every leg. A retry pays no leg twice, and tries the failed ones again.
     ///
     /// Exit code 0: nothing is left. 1: a leg has failed. 3: a leg is pending or unknown.
     Refund {

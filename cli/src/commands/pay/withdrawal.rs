@@ -116,7 +116,8 @@ pub struct NewWithdrawal {
     #[arg(allow_hyphen_values = true)]
     amount: AmountText,
     /// Any text. The same account and key are the same withdrawal, for at least 400 days.
-    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long = "idempotency-key", alias = "key", value_name = "TEXT")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     key: String,
     /// Your own reference, of up to 255 characters.
     #[arg(long, value_parser = parse_reference)]
@@ -202,7 +203,9 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
 /// Exit code 1 must not stand for a step that may have been made.
 fn explained(error: anyhow::Error, command: &WithdrawalCommand) -> anyhow::Error {
     let advice = match command {
-        WithdrawalCommand::Create(_) => "use a new --key, unless `withdrawals list --lost` has it",
+        WithdrawalCommand::Create(_) => {
+            "use a new --idempotency-key, unless `withdrawals list --lost` has it"
+        }
         WithdrawalCommand::Return { .. } => {
             "remove the cause and repeat the command. Until then the money is owed to the account"
         }

@@ -1,4 +1,4 @@
-//! `chain add` and `chain cancel`.
+//! `chains add` and `chains cancel`.
 
 use std::path::Path;
 
@@ -161,7 +161,7 @@ fn tell_next_steps(root: &Path, id: ChainId, engine: EngineKind) {
         _ => "Write",
     };
     tell(&format!(
-        "Chain {id} is registered. {next} its birth file with `chain birth FILE`, add its nodes to \
+        "Chain {id} is registered. {next} its birth file with `chains birth FILE`, add its nodes to \
          topology.toml on every machine, and start them."
     ));
     if !engine.is_raft() {
@@ -211,7 +211,7 @@ impl AddArguments {
         if !engine.is_raft() && count != BFT_VALIDATORS_MIN {
             bail!(WrongUsage(format!(
                 "a bft chain joins with exactly {BFT_VALIDATORS_MIN} validators, not {count}. \
-                 `validator add` adds more later. For a Raft chain, give --engine raft"
+                 `validators add` adds more later. For a Raft chain, give --engine raft"
             )));
         }
         Ok((engine, count.try_into()?))
@@ -275,7 +275,7 @@ async fn wait_until_active(
 pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
     match status_of(client, id).await? {
         None => bail!("no chain {id} was added"),
-        Some(ChainStatus::Active) => bail!("chain {id} is active: `chain drain {id}` empties it"),
+        Some(ChainStatus::Active) => bail!("chain {id} is active: `chains drain {id}` empties it"),
         Some(ChainStatus::Cancelled) => {}
         Some(_) => order(client, root, ShapeChange::CancelChain(id)).await?,
     }
@@ -289,7 +289,7 @@ pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
 
 pub async fn birth(client: &Client) -> Result<String> {
     let proof = client.admin().prove_shape().await?.filter(|proof| !proof.added.is_empty());
-    Ok(proof.context("no chain was added: `chain add` comes first")?.to_json()?)
+    Ok(proof.context("no chain was added: `chains add` comes first")?.to_json()?)
 }
 
 async fn status_of(client: &Client, id: ChainId) -> Result<Option<ChainStatus>> {

@@ -1,4 +1,4 @@
-//! `chain engine`: switches a running chain from Raft to BFT, or withdraws that order.
+//! `chains engine`: switches a running chain from Raft to BFT, or withdraws that order.
 
 use std::path::Path;
 
@@ -86,7 +86,7 @@ impl EngineArguments {
             }
             (EngineStage::Bft, EngineKind::Raft) => bail!(
                 "chain {chain} runs bft, and there is no way back. The slots of a user chain can move \
-                 to one of `chain add --engine raft`"
+                 to one of `chains add --engine raft`"
             ),
             (EngineStage::BftOrdered, EngineKind::Raft) if !self.dry_run => {
                 order_validators(client, root, chain, order).await?;

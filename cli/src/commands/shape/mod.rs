@@ -1,4 +1,4 @@
-//! `chain`, `validator`, `placement` and `operations`: change the cluster while payments go on.
+//! `chains`, `validators`, `placement` and `operations`: change the cluster while payments go on.
 //!
 //! A command only gives a chain an order and watches. It may be killed and repeated.
 
@@ -27,16 +27,16 @@ use crate::output::Format;
 
 #[derive(Debug, Subcommand)]
 pub enum ShapeCommand {
-    /// List the chains; or add one, or move slots between them, while payments go on.
-    #[command(subcommand)]
+    /// List or add chains (shards), and reshard without downtime.
+    #[command(subcommand, name = "chains")]
     Chain(ChainCommand),
-    /// Add, replace or remove a validator of a chain, while payments go on.
-    #[command(subcommand)]
+    /// List, add, replace or remove the validators of a chain.
+    #[command(subcommand, name = "validators")]
     Validator(validators::ValidatorCommand),
     /// Choose the chains of new customers' accounts.
     #[command(subcommand)]
     Placement(placement::PlacementCommand),
-    /// List the changes of chains, slots and validators; or pause, resume or abort a move.
+    /// Track cluster changes, and pause, resume or abort resharding.
     #[command(subcommand)]
     Operations(operations::OperationsCommand),
 }
@@ -45,11 +45,16 @@ pub enum ShapeCommand {
 pub enum ChainCommand {
     /// Show every chain: leader, height, channels.
     List,
+    /// Show one chain.
+    Show {
+        /// Its id.
+        chain: ChainId,
+    },
     /// Add a user chain. On a local cluster, also start its nodes.
     Add(add::AddArguments),
     /// Move slots of a chain to another, until both have as many.
     Split {
-        /// The chain that gives slots.
+        /// The source chain.
         chain: ChainId,
         /// The chain that takes them.
         #[arg(long, value_name = "CHAIN")]
@@ -83,7 +88,7 @@ pub enum ChainCommand {
     Balance(balance::BalanceArguments),
     /// Switch a chain from raft to bft while payments go on. There is no way back.
     ///
-    /// The chain needs version 8 of the rules and exactly four validators, which all run.
+    /// The chain needs protocol version 8 and exactly four validators, which all run.
     Engine(engine::EngineArguments),
     /// Give up a chain that is still joining.
     Cancel {
@@ -115,7 +120,10 @@ pub async fn run(
 
 async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Format) -> Result<()> {
     let (wanted, options) = match command {
-        ChainCommand::List => return super::chains::run(client, root, format).await,
+        ChainCommand::List => return super::chains::run(client, root, None, format).await,
+        ChainCommand::Show { chain } => {
+            return super::chains::run(client, root, Some(chain), format).await;
+        }
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
         ChainCommand::Balance(it) => return balance::run(client, root, &it, format).await,
         ChainCommand::Engine(it) => return engine::run(client, root, &it, format).await,

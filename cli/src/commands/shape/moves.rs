@@ -1,4 +1,4 @@
-//! `chain split`, `move`, `drain` and `slots`.
+//! `chains split`, `move`, `drain` and `slots`.
 //!
 //! A plan starts from the table as it will be after the moves under way. So a repeated command orders
 //! nothing new, and only waits.
@@ -135,7 +135,7 @@ fn default_receivers(
         true => format!("Chain {chain} gets no slots, because {reason}. --into can name it."),
         false => format!(
             "warning: no other chain that stays has slots, so chain {chain} takes them although \
-             {reason}. --into can name a chain without slots, and `chain add` adds one."
+             {reason}. --into can name a chain without slots, and `chains add` adds one."
         ),
     };
     (others, avoided.into_iter().map(remark).collect())
@@ -155,7 +155,7 @@ pub async fn run(
         match user_chains(client, &shape).into_iter().find(|known| known.0 == *id) {
             Some((_, ChainStatus::Active)) => {}
             Some((_, status)) => bail!("chain {id} is {}, not active", word(status)),
-            None => bail!("there is no user chain {id}: `chain add` adds one"),
+            None => bail!("there is no user chain {id}: `chains add` adds one"),
         }
     }
     check_first_use(client).await?;
@@ -280,7 +280,7 @@ pub async fn wait_until_moved(client: &Client, root: &Path, awaited: &[SlotRange
              mended. `operations abort {number}` ends it"
         );
     }
-    ensure!(rest.is_empty(), "the move was aborted: `chain slots` shows where the slots are");
+    ensure!(rest.is_empty(), "the move was aborted: `chains slots` shows where the slots are");
     Ok(())
 }
 
@@ -297,7 +297,7 @@ async fn wait_until_empty(client: &Client, chain: ChainId) -> Result<()> {
     tell(&format!(
         "Chain {chain} has no accounts and no money. Only it can answer for the payments that it \
          executed, so it goes on running. To switch its machines off, move each validator to a node \
-         that stays: `validator replace N --chain {chain}` says when that is safe."
+         that stays: `validators replace N --chain {chain}` says when that is safe."
     ));
     Ok(())
 }

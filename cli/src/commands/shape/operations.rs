@@ -16,7 +16,7 @@ use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
 pub enum OperationsCommand {
-    /// List the changes that are under way, and what each waits for.
+    /// List the changes in progress, and what each waits for.
     List,
     /// Start no further group of slots of this move.
     Pause {
@@ -83,7 +83,7 @@ async fn change(client: &Client, root: &Path, command: OperationsCommand) -> Res
     };
     let shape = read(client).await?.value;
     let open = shape.moves.iter().find(|open| open.number == number).cloned();
-    let others = "`chain cancel` ends a join, and `validator abort` a change of validators";
+    let others = "`chains cancel` ends a join, and `validators abort` a change of validators";
     let Move { ranges, .. } =
         open.with_context(|| format!("no move {number} is under way; {others}"))?;
     if matches!(change, ShapeChange::AbortMove(_)) {

@@ -170,10 +170,10 @@ impl AddArguments {
         for chain in &self.chains {
             ensure!(
                 known.iter().any(|it| it.0 == *chain),
-                "there is no user chain {chain}: see `chain slots`"
+                "there is no user chain {chain}: see `chains slots`"
             );
             let own = slots_of(&future, *chain);
-            ensure!(!own.is_empty(), "chain {chain} has no slots: `chain move` gives it some");
+            ensure!(!own.is_empty(), "chain {chain} has no slots: `chains move` gives it some");
             slots.extend(own);
         }
         let joined = SlotRange::join(slots.into_iter().map(|slot| (slot, ChainId::default())));

@@ -1,4 +1,4 @@
-//! `validator`: add, replace and remove the validators of a chain while it runs.
+//! `validators`: add, replace and remove the validators of a chain while it runs.
 
 use std::path::Path;
 
@@ -22,13 +22,21 @@ use crate::directory::Kind;
 use crate::exit::tell;
 use crate::machines::listing::{Listing, tidy_topology};
 use crate::machines::moves;
-use crate::output::{Format, Rows, cells, print};
+use crate::output::{Format, Rows, cells, print_all_or_one};
 use crate::status::look_at_processes;
 
 #[derive(Debug, Subcommand)]
 pub enum ValidatorCommand {
     /// Show the validators of a chain.
     List {
+        /// The chain's id.
+        #[arg(long)]
+        chain: ChainId,
+    },
+    /// Show one validator.
+    Show {
+        /// Its number.
+        validator: u16,
         /// The chain's id.
         #[arg(long)]
         chain: ChainId,
@@ -56,7 +64,7 @@ pub enum ValidatorCommand {
         #[command(flatten)]
         options: Options,
     },
-    /// End the change under way. A validator that has joined stays.
+    /// End the change in progress. A validator that has joined stays.
     Abort {
         /// The chain's id.
         #[arg(long)]
@@ -67,9 +75,9 @@ pub enum ValidatorCommand {
 #[derive(Debug, Args)]
 pub struct NewArguments {
     /// The public key of a node that you start yourself.
-    #[arg(long)]
+    #[arg(long = "public-key", alias = "key")]
     key: Option<PublicKey>,
-    /// The new validator's number. With it or `--key`, a repeated command never adds a second one.
+    /// The new validator's number. With it or `--public-key`, a repeated command never adds a second one.
     #[arg(long)]
     number: Option<u16>,
     /// The node or the machine that hosts it beside its other chains. On a local cluster, that node restarts.
@@ -109,7 +117,10 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let (new, leaving, options) = match command {
-        ValidatorCommand::List { chain } => return list(client, chain, format).await,
+        ValidatorCommand::List { chain } => return list(client, chain, None, format).await,
+        ValidatorCommand::Show { validator, chain } => {
+            return list(client, chain, Some(validator), format).await;
+        }
         ValidatorCommand::Abort { chain } => return abort(client, root, chain, format).await,
         ValidatorCommand::Add { new, options } => (Some(new), None, options),
         ValidatorCommand::Replace { validator, new, options } => {
@@ -117,6 +128,17 @@ pub async fn run(
         }
         ValidatorCommand::Remove { validator, options } => (None, Some(validator), options),
     };
+    add_or_remove(client, root, new, leaving, options, format).await
+}
+
+async fn add_or_remove(
+    client: &Client,
+    root: &Path,
+    new: Option<NewArguments>,
+    leaving: Option<u16>,
+    options: Options,
+    format: Format,
+) -> Result<()> {
     let chain = options.chain;
     let now = validators(client, chain).await?.validators;
     check_rules_that_answer(client).await?;
@@ -129,7 +151,7 @@ pub async fn run(
     }
     if new.is_some() && number.is_none() && now.change.is_none() {
         tell(
-            "That validator has left already, so this command adds none. `validator add` adds one.",
+            "That validator has left already, so this command adds none. `validators add` adds one.",
         );
     }
     let (mut joining, mut listing) = (new.zip(number), None);
@@ -138,8 +160,13 @@ pub async fn run(
     {
         listing = Some(new.ask_node(client, root, (chain, *number), options.dry_run).await?);
     } else if let Some((NewArguments { key: None, node, .. }, validator)) = &joining {
-        let remote =
-            || not_started_here(root, "name a running one by --node", "give the new key by --key");
+        let remote = || {
+            not_started_here(
+                root,
+                "name a running one by --node",
+                "give the new key by --public-key",
+            )
+        };
         let (local, place) =
             (local.as_ref().with_context(remote)?, ReplicaPlace { chain, validator: *validator });
         node.as_ref().map(|name| local.check_host(name, place)).transpose()?;
@@ -170,7 +197,7 @@ pub async fn run(
     if !options.no_wait {
         finish(client, root, local, chain, change).await?;
     }
-    list(client, chain, format).await
+    list(client, chain, None, format).await
 }
 
 async fn check_rules_that_answer(client: &Client) -> Result<()> {
@@ -322,7 +349,7 @@ async fn abort(client: &Client, root: &Path, chain: ChainId, format: Format) -> 
     let now = client.admin().validators(chain).await?.value.validators;
     LocalCluster::open(root)?.map(|it| it.remove_validators_that_left(chain, &now)).transpose()?;
     tidy_topology(client, root).await?;
-    list(client, chain, format).await
+    list(client, chain, None, format).await
 }
 
 async fn validators(client: &Client, chain: ChainId) -> Result<ValidatorsView> {
@@ -334,7 +361,7 @@ async fn validators(client: &Client, chain: ChainId) -> Result<ValidatorsView> {
     Ok(client.admin().validators(chain).await?.value)
 }
 
-async fn list(client: &Client, chain: ChainId, format: Format) -> Result<()> {
+async fn list(client: &Client, chain: ChainId, wanted: Option<u16>, format: Format) -> Result<()> {
     let now = validators(client, chain).await?.validators;
     let heights = heights(client, chain).await?;
     let mut rows = Rows::new(&["validator", "status", "height", "key"]);
@@ -350,5 +377,5 @@ async fn list(client: &Client, chain: ChainId, format: Format) -> Result<()> {
         rows.push(cells![validator.to_string(), status, shown, key.to_string()]);
         all.push(Listed { validator, status, height, key });
     }
-    print(format, &rows, &all)
+    print_all_or_one(format, rows, &all, &["validator"], wanted)
 }

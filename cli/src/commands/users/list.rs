@@ -1,4 +1,4 @@
-//! `accounts list`: the institution's customers.
+//! `customers list`: the institution's customers.
 
 use std::path::Path;
 

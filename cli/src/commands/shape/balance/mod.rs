@@ -1,4 +1,4 @@
-//! `chain balance`: measures the load, shows a plan that evens it out, and orders its moves.
+//! `chains balance`: measures the load, shows a plan that evens it out, and orders its moves.
 
 mod measure;
 mod plan;
@@ -164,7 +164,7 @@ fn check_seen(problem: &Problem, measured: &Measurements) -> Result<()> {
         Some((chain, measurement)) => bail!(
             "chain {chain} is hot, but the payments that this certificate may read are only {:.0} % \
              of its load, and a plan needs {:.0} %. Nothing was ordered. The rest are other \
-             institutions' payments, operations, repetitions and arriving transfers. `chain split \
+             institutions' payments, operations, repetitions and arriving transfers. `chains split \
              {chain} --into CHAIN` moves slots by their number",
             (measurement.seen_share() * 100.0).floor(),
             SEEN_SHARE_MIN * 100.0
