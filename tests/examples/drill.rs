@@ -1,5 +1,5 @@
 //! Runs what happens to operators on a local cluster under a steady load, and prints the table of
-//! docs/operate/deploy.md. The arguments choose events by a part of their names.
+//! docs/performance/benchmarks.md. The arguments choose events by a part of their names.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
