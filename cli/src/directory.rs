@@ -93,8 +93,8 @@ pub fn check_local(root: &Path, action: LocalAction) -> Result<()> {
     )
 }
 
-/// In the package; in the sources it is docs/operate/deploy.md.
-const GUIDE: &str = "/usr/share/doc/tributary/README.md";
+/// Where the Debian package installs the page.
+const GUIDE: &str = "/usr/share/doc/tributary/docs/operate/keys-and-certificates.md";
 
 /// The systemd units of the processes that have a configuration here.
 pub fn units(root: &Path) -> Vec<String> {

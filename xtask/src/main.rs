@@ -22,6 +22,7 @@ mod fuzz;
 mod helm;
 mod instructions;
 mod lines;
+mod manual;
 mod needs;
 mod package;
 mod pages;
@@ -80,6 +81,8 @@ enum Task {
     Fix,
     /// Write docs/reference and gateway/openapi.json from the code
     Reference(reference::Options),
+    /// Build the manual as a searchable site, in target/manual
+    Manual,
     /// Count the lines of Rust per crate
     Lines,
     /// Fuzz every decoder of network and files, guided by coverage
@@ -118,6 +121,7 @@ fn main() -> ExitCode {
         Task::Tidy => tidy::run(),
         Task::Fix => fix::run(),
         Task::Reference(options) => reference::run(&options),
+        Task::Manual => manual::run_task(),
         Task::Lines => lines::run(),
         Task::Fuzz(options) => fuzz::run(&options),
         Task::Chaos(options) => chaos::run(&options),

@@ -79,7 +79,10 @@ impl Plan {
 
 /// Installs the tools of a task that runs on its own, and fails if it cannot run.
 pub fn provide(task: &str) -> Result<()> {
-    Plan::new(&[task], false)?.install()?;
+    // The task may only want the tool, and run without it.
+    if let Err(error) = Plan::new(&[task], false)?.install() {
+        eprintln!("warning: {error:#}");
+    }
     require(task)
 }
 

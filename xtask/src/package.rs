@@ -1,12 +1,13 @@
 //! `cargo xtask package`: `tributary` as an archive and as a Debian package.
 //!
 //! Both have the same files: the program, a link to it for each program that it replaced, the light
-//! verifier, the systemd units, manual pages, shell completions, the licence, the guides and an example
+//! verifier, the systemd units, manual pages, shell completions, the licence, the manual and an example
 //! configuration. The archive works wherever it is unpacked. Debian's own tools build the Debian
 //! package, because cargo-deb would have to be compiled first.
 
 mod version;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -16,8 +17,9 @@ use clap::Args;
 
 use crate::command::{self, target_dir};
 use crate::needs::system::is_program;
+use crate::repository::Repository;
 use crate::tally::Tally;
-use crate::{needs, setup};
+use crate::{manual, needs, setup, tidy};
 
 /// Programs that `tributary` has replaced. It knows which subcommand each name stands for.
 const OLD_NAMES: [&str; 5] = ["shard-node", "hf-aggregator", "router", "relay", "loadtest"];
@@ -32,20 +34,8 @@ const COMPLETIONS: [(&str, &str); 3] = [
 
 const UNIT: &str = "tributary@.service";
 const BACKUP_UNIT: &str = "tributary-backup.service";
-/// The pages of `deploy`. Messages of the program refer to the first one.
-const GUIDES: [&str; 8] = [
-    "README.md",
-    "BACKUP.md",
-    "KUBERNETES.md",
-    "MACHINES.md",
-    "MONITORING.md",
-    "OLD-BLOCKS.md",
-    "PROXY.md",
-    "SIZING.md",
-];
-/// What an operator needs of `docs`.
-const PAGES: [&str; 6] =
-    ["DATABASE.md", "OBSERVER.md", "UPGRADING.md", "VERIFIER.md", "WAREHOUSE.md", "reference"];
+/// Holds the manual as `docs` and as the site `html`. Messages and units refer to the former.
+const DOCUMENTS: &str = "share/doc/tributary";
 const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
@@ -122,6 +112,10 @@ fn create(compression: u8, tally: &mut Tally) -> Result<Packages> {
     let name = format!("tributary-{version}");
     let files = folder.join(&name);
     install(&program, &files)?;
+    match needs::require("manual") {
+        Ok(()) => manual::build(&files.join(DOCUMENTS).join("html"))?,
+        Err(missing) => tally.skip(format!("the manual as a site: {missing}")),
+    }
 
     let archive = folder.join(format!("{name}-{}-linux.tar.gz", std::env::consts::ARCH));
     let mut tar = command::program("tar");
@@ -144,7 +138,7 @@ fn create(compression: u8, tally: &mut Tally) -> Result<Packages> {
 /// Writes all files below `prefix`, which stands for `/usr` or `/usr/local`.
 fn install(program: &Path, prefix: &Path) -> Result<()> {
     let manual = prefix.join("share/man/man1");
-    let documents = prefix.join("share/doc/tributary");
+    let documents = prefix.join(DOCUMENTS);
     let units = prefix.join("lib/systemd/system");
     for folder in [&prefix.join("bin"), &manual, &documents, &units] {
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
@@ -173,15 +167,8 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     let mut copy = command::program("cp");
     let examples =
         ["three-institutions", "monitoring", "container", "helm"].map(|name| deploy.join(name));
-    let guides = GUIDES.map(|name| deploy.join(name));
-    let pages = PAGES.map(|name| root.join("docs").join(name));
-    command::run(
-        copy.args(["--recursive", "--dereference"])
-            .args(examples)
-            .args(guides)
-            .args(pages)
-            .arg(&documents),
-    )
+    copy.args(["--recursive", "--dereference"]).args(examples).arg(root.join("docs"));
+    command::run(copy.arg(&documents))
 }
 
 fn create_debian(root: &Path, version: &str, compression: u8) -> Result<PathBuf> {
@@ -239,7 +226,21 @@ fn try_installed(prefix: &Path, tally: &mut Tally) -> Result<()> {
     ensure!(prefix.join("share/man/man1/tributary.1").is_file(), "there is no manual page");
     let completions = prefix.join(COMPLETIONS[0].1);
     command::run(command::program("bash").arg("-n").arg(completions))?;
+    check_links(&prefix.join(DOCUMENTS))?;
     check_unit(prefix, tally)
+}
+
+fn check_links(documents: &Path) -> Result<()> {
+    let mut find = command::program("find");
+    let paths = command::read(find.args(["docs", "-type", "f"]).current_dir(documents))?;
+    let mut files = BTreeMap::new();
+    for path in paths.lines() {
+        files.insert(path.to_owned(), String::from_utf8(fs::read(documents.join(path))?).ok());
+    }
+    ensure!(files.contains_key("docs/SUMMARY.md"), "there is no manual");
+    let broken = tidy::links::check(&Repository::new(files, Vec::new()));
+    ensure!(broken.is_empty(), "the manual has broken links: {broken:#?}");
+    Ok(())
 }
 
 /// systemd looks for the program in `/usr/bin`, where it is not installed now.

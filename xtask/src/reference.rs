@@ -4,6 +4,7 @@
 //! program. `cargo xtask tidy` fails if one of the former is out of date, and a test beside its
 //! generator if one of the latter is.
 
+mod endpoints;
 mod items;
 mod metrics;
 mod outcomes;
@@ -19,17 +20,18 @@ use crate::{command, setup};
 
 type Generator = fn(&Repository) -> Result<String>;
 
-const FROM_SOURCE: [(&str, Generator); 3] = [
+const OPENAPI: &str = "gateway/openapi.json";
+
+const FROM_SOURCE: [(&str, Generator); 4] = [
+    ("docs/reference/endpoints.md", endpoints::page),
     ("docs/reference/settings.md", settings::page),
     ("docs/reference/outcomes.md", outcomes::page),
     ("docs/reference/metrics.md", metrics::page),
 ];
 
 /// Each with the arguments for which `tributary` prints it.
-const FROM_PROGRAM: [(&str, [&str; 2]); 2] = [
-    ("docs/reference/commands.md", ["manual", "--markdown"]),
-    ("gateway/openapi.json", ["api", "openapi"]),
-];
+const FROM_PROGRAM: [(&str, [&str; 2]); 2] =
+    [("docs/reference/commands.md", ["manual", "--markdown"]), (OPENAPI, ["api", "openapi"])];
 
 #[derive(Args, Default)]
 pub struct Options {
@@ -39,13 +41,18 @@ pub struct Options {
 }
 
 pub fn run(options: &Options) -> Result<()> {
+    // This comes first, because the endpoints are read from the OpenAPI file.
+    if !options.no_build {
+        write_from_program()?;
+    }
     let repository = Repository::read()?;
     for (path, generate) in FROM_SOURCE {
         write(path, &generate(&repository).context(path)?)?;
     }
-    if options.no_build {
-        return Ok(());
-    }
+    Ok(())
+}
+
+fn write_from_program() -> Result<()> {
     setup::prepare_build()?;
     command::run(&mut command::cargo(["build", "--release", "--workspace", "--bins"]))?;
     let program = command::target_dir()?.join("release/tributary");

@@ -172,8 +172,8 @@ mod tests {
 
     #[test]
     fn folders_exist_through_their_files() {
-        let repository = with_files(&[("docs/adr/README.md", "")]);
-        assert!(repository.contains("docs/adr"));
+        let repository = with_files(&[("docs/api/README.md", "")]);
+        assert!(repository.contains("docs/api"));
         assert!(!repository.contains("docs/a"));
     }
 

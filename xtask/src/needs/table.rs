@@ -6,7 +6,7 @@ use super::system::{has_postgres, has_python, is_program};
 const TESTS: &str = "other-tests";
 const SCRIPTS: &[&str] = &["sdks", "pages", "helm"];
 /// The gates whose tools are unpacked from archives.
-const DOWNLOADS: &[&str] = &[TESTS, "helm", "licences", "advisories"];
+const DOWNLOADS: &[&str] = &[TESTS, "helm", "licences", "advisories", "manual", "package"];
 
 /// Tools are installed in this order.
 pub const NEEDS: &[Need] = &[
@@ -46,6 +46,7 @@ pub const NEEDS: &[Need] = &[
     cached("etcd", Tool::Download(ETCD)).required_by(&["helm"]),
     cached("kube-apiserver", Tool::Download(KUBERNETES)).required_by(&["helm"]),
     cached("kube-controller-manager", Tool::Download(KUBERNETES)).required_by(&["helm"]),
+    cached("mdbook", Tool::Download(MDBOOK)).required_by(&["manual"]).wanted_by(&["package"]),
     cached("cargo-deny", Tool::Crate { version: "0.19.0", prebuilt: Some(CARGO_DENY) })
         .required_by(&["licences", "advisories"]),
     cached("cargo-semver-checks", Tool::Crate { version: "0.51.0", prebuilt: None })
@@ -67,6 +68,10 @@ const HELM: Archive = Archive {
 const KUBERNETES: Archive = Archive {
     file: "kubernetes-server-1.34.3-h6950dcc_0.conda",
     sha256: "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907",
+};
+const MDBOOK: Archive = Archive {
+    file: "mdbook-0.5.2-hb17b654_0.conda",
+    sha256: "2657d098213214b835a905e8fadb4e07420e74743462e3fa8951c5b7cc6e1947",
 };
 const SEAWEEDFS: Archive = Archive {
     file: "seaweedfs-4.18-hfc2019e_0.conda",

@@ -12,16 +12,17 @@ const OF_LEDGER: &str = "\
 A chain gives every payment and operation an outcome code. For example, a customer who pays more than
 its balance gets `insufficient_funds`, whose result is `refused`. Codes never change, but later
 releases can add some. So let your program act on the result, which
-[Take payments](../integrate/rust.md#results) explains, and show the code to people.
+the [Rust SDK guide](../integrate/rust.md#results) explains, and show the code to people.
 
 **Begin a new attempt only after `refused`.** After `not_accepted`, another submission of the same
 payment may have been paid, or may still be. After `expired`,
 [ask what became of the payment](../integrate/rust.md#ask-what-became-of-a-payment) before you pay again.
+[Idempotency and retries](../integrate/idempotency.md) has the rules for HTTP and the command line.
 
 ## Outcomes of the ledger
 
 The *debit* account pays, and the *credit* account is paid. The *detail* is a number in the receipt.
-The column `rules` has the first [version of the rules](compatibility.md#versions-of-the-rules) that
+The column `rules` has the first [protocol version](compatibility.md#versions-of-the-rules) that
 gives the code.
 
 ";
@@ -29,7 +30,7 @@ gives the code.
 const OF_GATEWAY: &str = "
 ## Problems of the HTTP API
 
-A gateway reports a refusal of the ledger under the code above. These further codes are its own.
+A gateway reports a refusal of the ledger under the code above. The following codes are its own.
 `GET /v1/problems` lists both kinds with their HTTP status, and
 [HTTP API](../integrate/http-api.md#what-a-status-means) says what to do.
 

@@ -6,7 +6,7 @@ use super::rust::{self, workspace, workspace_tests};
 use super::{Gate, Run, Suite};
 use crate::scripts::built_program;
 use crate::tally::Runner;
-use crate::{command, deny, helm, instructions, package, pages, readme, sdks, setup, tidy};
+use crate::{command, deny, helm, instructions, manual, package, pages, readme, sdks, setup, tidy};
 
 /// What `cargo xtask test` runs, with the gates that it needs.
 pub const TESTS: &str = "tests";
@@ -34,6 +34,7 @@ pub const GATES: &[Gate] = &[
     gate("format", |_| command::run(&mut command::cargo(["fmt", "--all", "--check"])))
         .after(&[TOOLS]),
     gate("tidy", |_| tidy::run()).after(&[TOOLS]),
+    gate("manual", |_| manual::check()).after(&[TOOLS]),
     gate("licences", |_| deny::check_tree()).after(&[TOOLS]),
     gate("advisories", |run| deny::check_advisories(&mut run.tally)).after(&[TOOLS]),
     gate("lints", |_| lint()).needs(SETUP).after(&[TOOLS]),

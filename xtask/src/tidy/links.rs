@@ -1,11 +1,17 @@
 //! Links: a Markdown link to a file of the repository has an existing target.
 //!
 //! The part after `#` must be a heading of that page. Web addresses are not checked.
+//!
+//! The manual ships without the sources, so no link leaves `docs`. Its site has only the pages that
+//! the summary lists, and not the summary itself.
 
 use std::collections::BTreeMap;
 
 use super::Finding;
 use crate::repository::Repository;
+
+const MANUAL: &str = "docs/";
+const SUMMARY: &str = "docs/SUMMARY.md";
 
 pub fn check(repository: &Repository) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -22,12 +28,29 @@ pub fn check(repository: &Repository) -> Vec<Finding> {
                 anchor.is_empty()
                     || pages.get(file).is_none_or(|all| all.iter().any(|it| it == anchor))
             };
-            if !file.is_some_and(|file| repository.contains(&file) && has_anchor(&file)) {
-                findings.push(Finding::new(path, line, format!("`{target}` does not exist")));
-            }
+            let is_shipped = |file: &str| {
+                file.starts_with(MANUAL) && file != SUMMARY && repository.files.contains_key(file)
+            };
+            let fault = match file.filter(|file| repository.contains(file) && has_anchor(file)) {
+                None => "does not exist",
+                Some(file) if path.starts_with(MANUAL) && !is_shipped(&file) => {
+                    "is not a page of the manual: name it in backticks"
+                }
+                Some(_) => continue,
+            };
+            findings.push(Finding::new(path, line, format!("`{target}` {fault}")));
         }
     }
     findings
+}
+
+/// The pages of the manual that its summary leaves out.
+pub fn unlisted(repository: &Repository) -> Vec<Finding> {
+    let listed: Vec<_> = repository.texts(SUMMARY).flat_map(|(_, text)| links(text)).collect();
+    let pages = repository.texts(".md").filter(|(path, _)| *path != SUMMARY);
+    let pages = pages.filter_map(|(path, _)| path.strip_prefix(MANUAL));
+    let missing = pages.filter(|page| listed.iter().all(|(_, target)| target != page));
+    missing.map(|page| Finding::new(SUMMARY, 0, format!("does not list {page}"))).collect()
 }
 
 /// The lines outside of blocks of code, each with its number.
@@ -97,8 +120,8 @@ mod tests {
 
     fn check_text(text: &str) -> Vec<String> {
         let files = [
-            ("docs/a.md", text),
-            ("docs/b.md", "# X\n## The `bft` engine's\n## X\n```\n# code\n```"),
+            ("sdk/a.md", text),
+            ("sdk/b.md", "# X\n## The `bft` engine's\n## X\n```\n# code\n```"),
             ("deploy/c/d.toml", ""),
         ];
         check(&with_files(&files)).into_iter().map(|finding| finding.message).collect()
@@ -129,6 +152,19 @@ mod tests {
     #[test]
     fn a_link_out_of_the_repository_is_found() {
         assert_eq!(check_text("[x](../../other/b.md)").len(), 1);
+    }
+
+    #[test]
+    fn the_manual_links_only_to_its_own_files_and_lists_every_page() {
+        let page = "[b](b/c.md)\n[out](../LICENSE)\n[folder](b)\n[summary](SUMMARY.md)";
+        let repository = with_files(&[
+            (SUMMARY, "[a](a.md)"),
+            ("docs/a.md", page),
+            ("docs/b/c.md", ""),
+            ("LICENSE", ""),
+        ]);
+        assert_eq!(check(&repository).iter().map(|it| it.line).collect::<Vec<_>>(), [2, 3, 4]);
+        assert_eq!(unlisted(&repository), [Finding::new(SUMMARY, 0, "does not list b/c.md")]);
     }
 
     #[test]

@@ -7,7 +7,6 @@ use anyhow::{Result, bail};
 
 use crate::repository::Repository;
 
-mod adr;
 mod circles;
 mod fence;
 mod functions;
@@ -16,7 +15,7 @@ mod heads;
 mod heavy;
 pub mod layers;
 mod leftovers;
-mod links;
+pub mod links;
 mod manifests;
 mod purity;
 mod sizes;
@@ -59,8 +58,8 @@ const RULES: &[fn(&Repository) -> Vec<Finding>] = &[
     statics::check,
     leftovers::check,
     links::check,
+    links::unlisted,
     hashes::check,
-    adr::check,
 ];
 
 /// Checks all rules and prints the findings. Fails if one of them is not a warning.
