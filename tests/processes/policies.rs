@@ -51,7 +51,7 @@ fn follow(cluster: &Cluster, page: &str) {
             let printed = text(&output.stdout);
             let is_same = output.status.success() != fails && is_excerpt(&on_page, &printed);
             // The warehouse is some seconds behind.
-            assert!(is_same || command.contains("policy try"), "{command}:\n{printed}");
+            assert!(is_same || command.contains("policies try"), "{command}:\n{printed}");
             is_same
         });
     }
