@@ -1,4 +1,4 @@
-//! What all requests share.
+//! The gateway's state, which all requests share.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,7 +33,7 @@ pub struct Api {
     pub keys: ApiKeys,
     pub sessions: Sessions,
     pub(crate) names: Arc<Names>,
-    /// Hashes of the ids and idempotency keys of single requests under way.
+    /// Hashes of the ids and idempotency keys of single requests in flight.
     pub(crate) running: Mutex<HashSet<blake3::Hash>>,
     pub(crate) plain: Joiner,
     pub(crate) keyed: Joiner,
@@ -44,7 +44,7 @@ pub struct Api {
     pub(crate) has_schemes: AtomicBool,
     pub(crate) policies: PolicyWatch,
     pub(crate) market: Market,
-    /// As the registry had them when a message last named an unknown one.
+    /// A cache of the registry's names. It is reloaded when a lookup misses.
     pub(crate) institutions: Mutex<InstitutionNames>,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
     pub name_book: NameBook,
@@ -110,7 +110,7 @@ impl Api {
         }))
     }
 
-    /// Whether an asset had an agent or one issuer a few seconds ago.
+    /// Whether any asset had a settlement agent or a single issuer, as of a few seconds ago.
     pub fn has_schemes(&self) -> bool {
         self.has_schemes.load(Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! A request's caller: its key, what it may do, and how long it waits.
+//! Authenticates a request, and holds its caller's API key, rights and timeout.
 
 mod rights;
 
@@ -22,7 +22,7 @@ use crate::problem::Problem;
 use crate::room::{self, Place};
 use crate::sessions::Session;
 
-/// The first argument of every route that needs a key. So no body is read without one.
+/// The first argument of every route that needs an API key, so no body is read before authentication.
 pub struct Caller {
     pub api: Arc<Api>,
     used: Arc<UsedKey>,
@@ -86,34 +86,34 @@ impl Caller {
         Ok(Self { api: Arc::clone(api), used, session, wait: wait(headers), room })
     }
 
-    /// For a person it has the rights of the role.
+    /// The API key. For a signed-in team member, it carries the rights of the member's role.
     pub fn key(&self) -> &ApiKey {
         &self.used.key
     }
 
-    /// Each call of it waits at most as long as the caller wants to.
+    /// An SDK client whose calls each time out after the caller's wait.
     pub fn client(&self) -> Client {
         self.api.client.with_deadline(self.wait)
     }
 
-    /// For a wait that begins now.
+    /// When the caller's wait ends if it begins now.
     pub fn deadline(&self) -> Instant {
         Instant::now() + self.wait
     }
 
-    /// For a stream or a statement.
+    /// Reserves capacity for an event stream or an account statement.
     pub fn long_reply(&self) -> Result<Place, Problem> {
         let place = room::take(&self.used.room.long_replies, &self.api.room.long_replies, 1);
         place.ok_or_else(|| Code::Overloaded.because("too many streams and statements are open"))
     }
 
-    /// For a web page.
+    /// Reserves capacity for rendering a dashboard page.
     pub fn page(&self) -> Result<Place, Problem> {
         let place = room::take(&self.used.room.pages, &self.api.room.pages, 1);
         place.ok_or_else(|| Code::Overloaded.because("too many pages are being made"))
     }
 
-    /// `false` once it is revoked, or the session has ended.
+    /// Returns `false` once the API key is revoked or the session has ended.
     pub fn has_valid_key(&self) -> bool {
         self.used.is_valid()
             && self.session.as_ref().is_none_or(|it| it.is_open(Instant::now().into_std()))
@@ -129,7 +129,7 @@ pub fn not_its_merchant() -> Problem {
     Code::Forbidden.because("a merchant's key reads that merchant and its payments, and refunds them only if it was created for that")
 }
 
-/// Room for a request's head, from the share of its API key. `None` also without a valid key.
+/// Reserves memory for a request's headers. Returns `None` at capacity, or without a valid API key.
 pub fn room_for_head(headers: &HeaderMap, api: &Api) -> Option<Place> {
     let text = bearer(headers).ok()?;
     let used = api.key_in_use(text).or_else(|| api.key_in_snapshot(text).ok()?)?;

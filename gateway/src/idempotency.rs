@@ -11,13 +11,13 @@ use tributary_client::Key;
 use crate::input::Text;
 
 impl Text {
-    /// The text as the key of a payment.
+    /// Converts the text to an idempotency key, with the other spelling as its alias.
     pub fn to_key(&self) -> Key {
         let key = Key::new(&self.0).expect("a text is not empty");
         other_spelling(&self.0).map_or(key, |alias| key.with_alias(&alias))
     }
 
-    /// The same for both spellings of a key, and different for all other keys.
+    /// Returns a form that is equal for both spellings of a key, and differs between keys.
     pub fn unquoted(&self) -> Cow<'_, str> {
         bare(&self.0).map_or(Cow::Borrowed(&self.0), Cow::Owned)
     }
@@ -49,7 +49,7 @@ fn quote(text: &str) -> String {
     quoted
 }
 
-/// `None` unless [`quote`] gives this text.
+/// Reverses [`quote`]. Returns `None` for a text that it cannot have produced.
 fn unquote(text: &str) -> Option<String> {
     let mut characters = text.strip_prefix('"')?.strip_suffix('"')?.chars();
     let mut content = String::with_capacity(text.len());

@@ -1,4 +1,4 @@
-//! Reads the body, query and path of a request. Each mistake is a problem that names its place.
+//! Parses the body, query and path of a request. Errors name the invalid field.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -41,7 +41,7 @@ pub struct KeyHeader(pub Option<Text>);
 #[serde(try_from = "String")]
 pub struct Text(pub String);
 
-/// A value that is written as the text which it parses from.
+/// A value that is deserialized from a string with `FromStr`.
 #[derive(Debug, Clone)]
 pub struct Parsed<T>(pub T);
 
@@ -95,7 +95,7 @@ impl JsonBody {
         request: Request<impl HttpBody<Data = Bytes> + Unpin>,
     ) -> Result<Self, Problem> {
         let mut body = request.into_body();
-        // The caller has taken room for this many bytes.
+        // Authentication has already reserved this much of the gateway's memory.
         let declared = body.size_hint().lower().try_into().unwrap_or(0);
         let mut bytes = Vec::with_capacity(BODY_BYTES_MAX.min(declared));
         let read = async {
@@ -148,7 +148,7 @@ impl JsonBody {
         path: Option<&serde_path_to_error::Path>,
     ) -> Problem {
         let mut message = error.to_string();
-        // For a choice of texts, the parser reports a value of any other type as a missing one.
+        // Where an enum's string is expected, the parser reports any other type as a missing value.
         if let Some(place) = message.strip_prefix("expected value")
             && serde_json::from_slice::<IgnoredAny>(&self.0).is_ok()
         {
@@ -179,7 +179,7 @@ impl<S: Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {
     }
 }
 
-/// The query of a route that has none. `?dry_run=true` must not be overlooked and pay.
+/// Rejects every query parameter, so that a request with `?dry_run=true` does not pay.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}

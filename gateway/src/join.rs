@@ -1,7 +1,7 @@
 //! Under load, single payments of different requests go to the router together.
 //!
 //! A batch costs the cluster a millisecond of CPU, whatever it contains. Joined payments get their
-//! results together, so only those of one chain are joined: a chain that stands holds up no other.
+//! results together, so only those of one chain are joined: a stalled chain delays no other.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,16 +15,16 @@ use tributary_client::{
 
 use crate::limits::{JOIN_TIME_EACH, JOIN_TIME_MAX};
 
-/// The payments that wait for others. All have terms, or none has.
+/// Collects payments into groups. Payments with terms and those without need separate joiners.
 #[derive(Default)]
 pub struct Joiner(Arc<Mutex<Groups>>);
 
-/// By chain, and by how long their callers wait.
+/// The open groups, by chain and by their callers' timeout.
 type Groups = HashMap<(ChainId, Duration), Group>;
 type Group = (Vec<Request>, Vec<oneshot::Sender<ResultWithCause>>);
 
 impl Joiner {
-    /// A task of its own submits the group, because any of the requests can be dropped.
+    /// Adds a payment to its group. A separate task submits that, because any request can be cancelled.
     pub fn submit(
         &self,
         client: &Client,
@@ -54,7 +54,7 @@ impl Joiner {
     }
 }
 
-/// Payments that lack headroom are repeated apart, so that the others do not wait for them.
+/// Payments that lack clearing headroom are retried separately, so that the others do not wait.
 async fn submit_group(client: &Client, (items, senders): Group) {
     let began = Instant::now();
     let results = client.on_no_headroom(OnNoHeadroom::Return).submit_with_causes(&items).await;

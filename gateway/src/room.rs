@@ -1,5 +1,5 @@
-//! Bounds the memory of the requests under way: for the gateway, and for each key, so that one key
-//! cannot keep the others out.
+//! Bounds the memory of requests in flight, for the gateway and for each API key, so that one key
+//! cannot starve the others.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX, PAGES_MAX};
 
-/// A clone shares its places.
+/// The capacity of the gateway or of one API key. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Room {
     pub size: Counts,
@@ -24,7 +24,7 @@ pub struct Counts {
     pub pages: usize,
 }
 
-/// It is given back when it is dropped.
+/// Capacity reserved from both the API key and the gateway. Dropping it releases both.
 pub type Place = [OwnedSemaphorePermit; 2];
 
 impl Room {

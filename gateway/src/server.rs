@@ -35,15 +35,15 @@ use crate::webhooks;
 
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 4_096;
-/// After an error such as "too many open files".
+/// How long to pause after `accept` fails, as with "too many open files".
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
-/// For background tasks at a stop. systemd kills the process after 30 s.
+/// How long shutdown waits for background tasks. systemd kills the process after 30 s.
 const FINISH_WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// By status.
+/// Histograms of request latency, indexed by HTTP status.
 static TIMES: [OnceLock<metrics::Histogram>; 1_000] = [const { OnceLock::new() }; 1_000];
 
-/// Makes the addresses that are served beside the API.
+/// Builds the dashboard's routes, which are served beside the API.
 pub type Pages = fn(&Arc<Api>, &GatewaySettings) -> axum::Router;
 
 /// A gateway whose port is open.
@@ -94,13 +94,13 @@ impl Gateway {
         Stage::Serving { api: Arc::clone(&self.api), connections: Arc::clone(&self.connections) }
     }
 
-    /// With the actual port if the settings asked for port 0.
+    /// The base URL. It has the actual port if the settings asked for port 0.
     #[must_use]
     pub fn url(&self) -> String {
         format!("{}://{}", if self.tls.is_some() { "https" } else { "http" }, self.address)
     }
 
-    /// Serves until `stop` completes, and then finishes the requests under way.
+    /// Serves until `stop` completes, and then finishes the requests in flight.
     ///
     /// Both futures are boxed so that the server is compiled here, and not again by each caller.
     pub fn serve(self, stop: LocalBoxFuture<'_, ()>) -> LocalBoxFuture<'_, ()> {
@@ -119,7 +119,7 @@ impl Gateway {
         finishing.spawn(crate::index::run(Arc::clone(&self.api)));
         loop {
             let next = async {
-                // The place is taken only for a connection, so that places count connections.
+                // No permit is held while waiting, so that taken permits equal open connections.
                 drop(self.connections.acquire().await);
                 let accepted = self.listener.accept().await;
                 (Arc::clone(&self.connections).acquire_owned().await, accepted)
@@ -168,7 +168,7 @@ impl Gateway {
     }
 }
 
-/// They end when the set is dropped. Requests need them until then.
+/// Starts the tasks that requests rely on. They end when the set is dropped.
 fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
     tasks.spawn(async move { own.chains.run(&own.client).map(drop).await });

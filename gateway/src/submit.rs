@@ -1,4 +1,4 @@
-//! Submits payments, alone, joined or as a batch.
+//! Submits payments through the SDK: alone, joined with those of other requests, or as a batch.
 
 mod reply;
 mod texts;
@@ -28,7 +28,7 @@ use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::routes::signers::PaymentSignatures;
 
-/// What makes a repeated request the same payment.
+/// The payment id or idempotency key by which a chain recognises a retry.
 pub struct Identity {
     id: Option<PaymentId>,
     key: Option<Text>,
@@ -38,12 +38,12 @@ pub struct Submission {
     request: Request,
     currency: AssetCode,
     identity: Identity,
-    /// `None` if the block has all that the caller has sent.
+    /// The description, metadata and long reference, which are stored outside the ledger.
     texts: Option<Box<SentTexts>>,
     untyped: Option<Box<UntypedNames>>,
 }
 
-/// The names that were taken for customers', although merchants may have them too.
+/// Account names sent without a type. They were read as customers, but a merchant may have one too.
 struct UntypedNames {
     sides: Vec<(Side, AccountName)>,
     names: Arc<Names>,
@@ -60,7 +60,7 @@ impl Identity {
         Ok(Self { id, key })
     }
 
-    /// For a request that has a derived key.
+    /// Demands neither id nor key, because the gateway has derived the request's idempotency key.
     pub const fn derived(id: Option<PaymentId>) -> Self {
         Self { id, key: None }
     }
@@ -156,7 +156,7 @@ impl Submission {
                 .map_err(|it| self.with_url(it))?;
         }
         let (client, deadline) = (caller.client(), caller.deadline());
-        // An older router or chain would refuse all joined payments because of one such term.
+        // An older router or chain would refuse the whole group for one term that it does not know.
         let terms = self.request.terms();
         let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
         let result = if running.count > JOIN_ABOVE && may_join {
@@ -165,7 +165,7 @@ impl Submission {
         } else {
             Box::pin(submit(&client, &self.request, deadline, FLOAT_WAIT_MAX, WAIT_MIN)).await
         };
-        // The policy of a repeated payment may have been withdrawn since.
+        // A replayed payment may have paid fees under a policy that has since been withdrawn.
         let may_have_fees = api.policies.may_take_fees()
             || self.has_fee_max()
             || result.as_ref().is_ok_and(|it| it.receipt.replay);
@@ -187,8 +187,8 @@ impl Submission {
         end.result
     }
 
-    /// The payments of one payer execute in order, if all have terms or none. Returns the results of
-    /// those that were not simply paid now, each with its index, ascending. It checks no rights.
+    /// Submits a batch without checking rights. One payer's payments execute in order, if all have terms or
+    /// none. Returns each result that needs more than the standard reply, ascending by index.
     pub async fn send_all(
         all: &[Self],
         caller: &Caller,
@@ -218,7 +218,7 @@ impl Submission {
         self.request.terms().fee_max.is_some()
     }
 
-    /// The usual result, which needs no further read or write.
+    /// Returns the outcome of a newly committed plain payment whose reply needs no more reads or writes.
     fn simply_paid<'a>(&self, result: &'a ResultWithCause) -> Option<&'a Outcome> {
         let is_simple = matches!(self.purpose(), Purpose::Plain)
             && self.attachment().is_none()
@@ -237,12 +237,12 @@ fn paid_now(result: &ResultWithCause) -> Option<&Outcome> {
     result.as_ref().ok().filter(|it| it.receipt.code.is_committed() && !it.receipt.replay)
 }
 
-/// Keeps a caller that repeats too early from piling up requests. Only the chain prevents a second
-/// payment.
+/// Marks an id or idempotency key as in flight on this gateway, so that early retries do not pile
+/// up. Only the chain prevents a double payment.
 struct Running<'a> {
     api: &'a Api,
     hash: blake3::Hash,
-    /// Of all that ran when this one began.
+    /// How many single submissions were in flight when this one began, itself included.
     count: usize,
 }
 

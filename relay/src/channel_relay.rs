@@ -1,7 +1,7 @@
 //! Carries the messages of one channel: waits until the source chain has something that the
 //! destination lacks, verifies it and delivers it.
 //!
-//! Only one delivery is under way. The next one contains everything that the source chain has sent
+//! Only one delivery is in flight. The next one contains everything that the source chain has sent
 //! meanwhile, so a busy channel needs few, large deliveries.
 
 use std::convert::Infallible;
@@ -43,7 +43,7 @@ pub struct ChannelRelay {
     /// Leads to the task that delivers to the destination chain ([`crate::destination::run`]).
     pub delivery_queue: mpsc::Sender<PendingDelivery>,
     pub verifier: Verifier,
-    /// 0 delivers at once. A higher rank waits for the lower ones.
+    /// The relay's place in the failover order. Rank 0 delivers at once; higher ranks wait first.
     pub rank: u32,
     pub health: Arc<ChannelHealth>,
 }
@@ -138,7 +138,7 @@ impl ChannelRelay {
         Ok(cursor)
     }
 
-    /// Asks a replica of the source chain for everything after `cursor`. `None` if nothing was sent
+    /// Asks a replica of the source chain permanentlyything after `cursor`. `None` if nothing was sent
     /// within [`OUTGOING_WAIT_MS`].
     async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, String> {
         // The relay is not ready before the first reply, so an idle chain must not delay that one.

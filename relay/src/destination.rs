@@ -1,6 +1,6 @@
 //! Delivers to one chain: joins the deliveries of all source chains into few requests.
 //!
-//! Only one request is under way. Deliveries that arrive meanwhile go together into the next
+//! Only one request is in flight. Deliveries that arrive meanwhile go together into the next
 //! request, so one block executes the messages of many chains.
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Step 2 of a payment's path: admits a request or refuses it before it is decoded.
+//! Step 2 in the router: admits a request or refuses it before it is decoded.
 //!
 //! A refused request costs the router only the received bytes and one short reply. So the router
 //! stays fast for the admitted requests under any load. No front-end can use all the capacity: each
@@ -30,7 +30,7 @@ const SMALL_REQUEST_BYTES: usize = 4_096;
 /// second.
 #[derive(Debug)]
 pub struct AdmissionControl {
-    /// The router's own.
+    /// The router's role, which decides whose front-ends it serves.
     role: Role,
     /// Counts all admitted requests. [`AdmissionControl::close`] waits for them.
     in_flight: Arc<Semaphore>,
@@ -39,10 +39,10 @@ pub struct AdmissionControl {
     requests: Arc<FairLimit>,
     /// Counts the bytes of large requests, shared fairly between front-ends.
     large_bytes: Arc<FairLimit>,
-    /// Of all batch queues of one chain.
+    /// How many payments fit into all batch queues of one chain.
     chain_payments_max: usize,
     payments_per_second_max: Option<u32>,
-    /// By name of the front-end. Requests of different front-ends do not wait for each other.
+    /// Rate limits by front-end name, in a concurrent map so that front-ends do not block each other.
     quotas: DashMap<String, (Quota, Rate)>,
     started: Instant,
     refusals: RefusalLog,
@@ -72,7 +72,7 @@ impl AdmissionControl {
         }
     }
 
-    /// The room for large requests grows with the number of chains.
+    /// Resizes the capacity for large requests, which grows with the number of chains.
     pub fn set_chain_count(&self, chain_count: usize) {
         self.large_bytes.resize(large_bytes_max(self.chain_payments_max, chain_count));
     }
@@ -176,7 +176,7 @@ pub struct AdmissionPermit {
     _large_bytes: Option<FairPermit>,
 }
 
-/// Most bytes of large requests under way. One front-end gets half: as many payments as fill five
+/// Most bytes of large requests in flight. One front-end gets half: as many payments as fill five
 /// eighths of all batch queues. If the load is spread over the chains, whole requests are refused
 /// here, before a single queue has to refuse a part of one.
 fn large_bytes_max(chain_payments_max: usize, chain_count: usize) -> usize {

@@ -31,7 +31,7 @@ pub(crate) struct QueuedPart {
     /// Canonical bytes of the part in a batch.
     pub bytes: usize,
     pub result_sender: oneshot::Sender<PartResult>,
-    /// Held until the part has its outcomes.
+    /// The part's share of the queue's capacity, held until it has its outcomes.
     pub permit: OwnedSemaphorePermit,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct BatchBuilder {
     /// The items of all parts.
     pub joined: RequestPart,
     pub parts: Vec<BatchedPart>,
-    /// Of `joined`.
+    /// How many payments `joined` has, counting each leg as one.
     payments_and_legs: usize,
     terms_bytes: usize,
     /// Canonical bytes of `joined`.
@@ -139,7 +139,7 @@ impl BatchBuilder {
         }
     }
 
-    /// `None` if there is nothing to send: all requests are cancelled, or have an error.
+    /// Signs the batch. Returns `None` if no part is left, or if signing fails, which fails every part.
     pub async fn sign(self, chain: ChainId, signer: &Signer) -> Option<(Batch, Vec<BatchedPart>)> {
         let Self { joined, parts, .. } = self;
         if parts.is_empty() {

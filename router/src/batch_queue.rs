@@ -1,7 +1,7 @@
-//! Step 5 of a payment's path: a batch queue. It joins the parts of many requests into one signed
+//! Step 5 in the router: a batch queue. It joins the parts of many requests into one signed
 //! batch for a chain. A chain nearby gets one batch at a time.
 //!
-//! While no batch is under way, the queue sends a part at once. Parts that arrive during a batch
+//! While no batch is in flight, the queue sends a part at once. Parts that arrive during a batch
 //! wait and go together into the next one.
 //!
 //! A batch costs the chain about the same whatever its size. So after a batch that joined several
@@ -47,11 +47,11 @@ pub const OVERLOADED_RETRY_MS: u64 = 50;
 
 /// Longest pause after a batch. If a batch took longer, there may have been an election.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
-/// Between two batches under way that are not full.
+/// The shortest interval between pipelined batches that are not full.
 const INTERVAL_MIN: Duration = Duration::from_millis(4);
-/// Most batches under way on average.
+/// Most batches in flight on average.
 const DEPTH_MAX: u32 = 8;
-/// Slow replies stretch the interval at most so many times. Slower ones come from an outage.
+/// Slow replies stretch the interval by at most this factor. Slower ones indicate an outage.
 const STRETCH_MAX: u32 = 4;
 
 /// The outcomes of a part, or the reason why there are none.
@@ -65,7 +65,7 @@ pub struct Signer {
     pub institution: InstitutionId,
     /// A key that is registered for the institution.
     pub key: SigningKey,
-    /// Signs in the place of `key`.
+    /// A key in an HSM. If present, it signs instead of `key`.
     pub device: Option<Arc<keys::DeviceKey>>,
 }
 
@@ -88,18 +88,18 @@ pub struct BatchSender {
     capacity: Capacity,
     chain: Arc<ChainClient>,
     signer: Arc<Signer>,
-    /// Is told when a read of keys shows that slots have moved.
+    /// Notified when a lookup of idempotency keys shows that the route table is outdated.
     pub(crate) routes: Option<Arc<Routes>>,
     gauge: Gauge,
     /// Whether the chain has executed a batch with terms.
     takes_terms: bool,
-    /// The same for fingerprints of documents, or joint signatures.
+    /// Whether the chain has executed terms that need protocol version 8.
     has_version_8: bool,
-    /// Whether the chain is known to have rules with aliases of keys.
+    /// Whether the chain is known to support aliases of idempotency keys.
     takes_key_aliases: bool,
     under_way: JoinSet<FinishedBatch>,
     earlier: EarlierBatches,
-    /// Of the last batch that was executed.
+    /// The latency of the last executed batch.
     last_took: Duration,
     last_sent: Instant,
     /// When the pause after the last result ends.
@@ -114,7 +114,7 @@ struct FinishedBatch {
     pause_end: Instant,
 }
 
-/// Limits the payments and operations that wait or are under way.
+/// Limits the payments and operations that wait or are in flight.
 #[derive(Debug, Clone)]
 struct Capacity {
     free: Arc<Semaphore>,
@@ -136,7 +136,7 @@ pub enum Urgency {
 
 impl BatchQueue {
     /// Creates a queue and the task that serves it. `items_max` limits the payments and operations
-    /// that wait or are under way.
+    /// that wait or are in flight.
     #[must_use]
     pub fn new(
         chain: Arc<ChainClient>,
@@ -188,7 +188,7 @@ impl BatchQueue {
         Ok(result)
     }
 
-    /// Payments and operations that wait or are under way.
+    /// Payments and operations that wait or are in flight.
     #[must_use]
     pub fn items(&self) -> usize {
         self.capacity.taken()
@@ -220,7 +220,7 @@ impl BatchSender {
         self.collect_results(0).await;
     }
 
-    /// Waits until another batch may be under way. Returns until when it should gather parts.
+    /// Waits until another batch may be in flight. Returns until when it should gather parts.
     async fn wait_for_turn(&mut self) -> Instant {
         self.collect_results(EARLIER_BATCHES_MAX).await;
         match self.chain.network_time().and_then(|network| interval(network, self.last_took)) {
@@ -232,7 +232,7 @@ impl BatchSender {
         }
     }
 
-    /// Learns from finished batches, and waits until at most `left` are under way.
+    /// Learns from finished batches, and waits until at most `left` are in flight.
     async fn collect_results(&mut self, left: usize) {
         while let Some(finished) = match self.under_way.len() > left {
             true => self.under_way.join_next().await,
@@ -345,8 +345,8 @@ impl BatchSender {
     }
 }
 
-/// The time between two batches if the last one `took` so long, and the `network` has this share of
-/// it. `None` for a chain nearby.
+/// The interval between pipelined batches, from the last one's latency and the network's share of
+/// it. Returns `None` for a nearby chain, which gets one batch at a time.
 fn interval(network: Duration, took: Duration) -> Option<Duration> {
     let depth = (2..=DEPTH_MAX).rfind(|depth| INTERVAL_MIN * *depth <= network)?;
     Some(took.clamp(network, network * STRETCH_MAX) / depth)

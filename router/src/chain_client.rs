@@ -1,11 +1,11 @@
-//! Step 6 of a payment's path: sends a batch to the leader of its chain until there is an answer.
+//! Step 6 in the router: sends a batch to the leader of its chain until there is an answer.
 //!
 //! If an attempt fails, the router sends the same batch with the same ids again, to the leader
 //! known by then. After a time limit it reports `outcome unknown`. If no attempt can have executed
 //! and the last one was refused as `overloaded`, it reports that instead. It does so at once if the
 //! leader names a time beyond the limit, as for a quota that is far overdrawn.
 //!
-//! That is for a leader whose word counts. The module `proved` sends batches to the other chains.
+//! This applies where the leader is trusted. The module `proved` serves chains that need proofs.
 
 mod batches;
 mod confirmed;
@@ -66,13 +66,13 @@ pub struct ChainClient {
 }
 
 impl ChainClient {
-    /// For a Raft chain. It starts without a known leader.
+    /// Creates the client of a Raft chain, without a known leader.
     #[must_use]
     pub fn new(id: ChainId, replicas: Replicas) -> Self {
         Self::with_trust(id, replicas, Hash::ZERO, EngineKind::Raft, false)
     }
 
-    /// For a chain of any engine. With `demands_proofs`, not even a Raft leader is believed.
+    /// Creates a client for any engine. With `demands_proofs`, not even a Raft leader is trusted.
     #[must_use]
     pub fn with_trust(
         id: ChainId,
@@ -105,7 +105,7 @@ impl ChainClient {
         self.replicas.subscribe()
     }
 
-    /// Requests under way go on, and are retried at the new replicas.
+    /// Replaces the replicas. Requests in flight continue, and are retried at the new ones.
     pub fn set_replicas(&self, replicas: Replicas) {
         self.leader
             .send_if_modified(|known| known.take_if(|it| !replicas.contains_key(it)).is_some());
@@ -141,7 +141,6 @@ impl ChainClient {
         self.replicas.borrow().get(&validator).filter(|link| link.is_connected()).cloned()
     }
 
-    /// Sets the known leader.
     pub fn set_leader(&self, leader: Option<u16>) {
         self.has_had_leader.fetch_or(leader.is_some(), Ordering::Release);
         self.leader.send_if_modified(|known| std::mem::replace(known, leader) != leader);
@@ -163,7 +162,7 @@ impl ChainClient {
         self.connected_link(validator).is_some_and(|link| link.is_after_second_release())
     }
 
-    /// Reads from the leader, or has the answer confirmed if the leader is not believed.
+    /// Reads from the leader, or has validators confirm the answer if the leader is not trusted.
     ///
     /// # Errors
     /// [`RouterError`] if no replica answered in time.
@@ -171,7 +170,7 @@ impl ChainClient {
         self.read_for(None, None, query).await
     }
 
-    /// The version of the rules for the chain's next block.
+    /// The protocol version for the chain's next block.
     ///
     /// # Errors
     /// [`RouterError`] if no replica answered in time.
@@ -264,7 +263,7 @@ impl ChainClient {
                 continue;
             }
             let step = match self.attempt(validator, request, deadline).await {
-                // The leader may only lack old blocks. Payments would wait while it is sought again.
+                // Keep the leader: it may only lack archived blocks, and a new search would delay payments.
                 Ok(NodeReply::Error(error @ NodeError::Unavailable(_)))
                     if matches!(request, Request::Read(_)) =>
                 {
@@ -280,7 +279,7 @@ impl ChainClient {
                 Ok(NodeReply::Error(error)) => {
                     retry_state.handle_node_error(&released::node_error(error))
                 }
-                // This refusal fetches headroom, so an earlier attempt that is delayed would then be paid.
+                // The chain now fetches clearing headroom, so a delayed earlier attempt could still pay.
                 Ok(NodeReply::Submitted(it))
                     if retry_state.may_have_executed()
                         && it.receipts.iter().any(|it| it.code == OutcomeCode::NoHeadroom) =>
@@ -370,7 +369,7 @@ impl ChainClient {
         known.ok()?.ok().and_then(|leader| *leader)
     }
 
-    /// A node with such a reply is faulty. It may or may not have executed the request.
+    /// Reports a faulty node's reply as an unknown outcome, since the request may have executed.
     fn unexpected_reply(&self, what: &str) -> RouterError {
         tracing::error!(chain = %self.id, "unexpected reply from the leader: {what}");
         RouterError::OutcomeUnknown(format!("chain {}: unexpected reply: {what}", self.id))
@@ -391,7 +390,7 @@ enum Request<'a> {
 }
 
 impl Request<'_> {
-    /// `None` once all have their results.
+    /// The earlier batches that this one must follow, or `None` once all have their results.
     fn earlier(&self) -> Option<&EarlierBatches> {
         match self {
             Self::Batch(_, earlier, _) if !earlier.is_empty() => Some(earlier),

@@ -18,9 +18,9 @@ use crate::settings::RouterLimits;
 pub struct ChainQueues {
     chain: Arc<ChainClient>,
     queues: Vec<BatchQueue>,
-    /// For ballots, orders and changes of quotas, which must not wait behind a flood.
+    /// The queue for ballots, legal orders and quota changes, which must not wait behind payments.
     reserved: Option<BatchQueue>,
-    /// Limits the items of forwarded batches under way.
+    /// Limits the items of forwarded batches in flight.
     forward_capacity: Semaphore,
     items_max: usize,
 }
@@ -63,13 +63,13 @@ impl ChainQueues {
         }
     }
 
-    /// Payments and operations that wait in the queues or are under way.
+    /// Payments and operations that wait in the queues or are in flight.
     #[must_use]
     pub fn items(&self) -> usize {
         self.all_queues().map(BatchQueue::items).sum()
     }
 
-    /// Of the fullest queue, and of the forwarded batches.
+    /// Reports the usage of the fullest queue, and of the capacity for forwarded batches.
     #[must_use]
     pub fn limits(&self) -> [LimitUse; 2] {
         let queued = self.all_queues().map(BatchQueue::items).max().unwrap_or(0);
@@ -83,7 +83,7 @@ impl ChainQueues {
     /// Sends a batch that its front-end signed. It does not wait in a queue.
     ///
     /// # Errors
-    /// [`RouterError::Overloaded`] at once if too many forwarded items are under way; otherwise as
+    /// [`RouterError::Overloaded`] at once if too many forwarded items are in flight; otherwise as
     /// [`ChainClient::forward`].
     pub async fn forward(&self, batch: SealedBatch) -> Result<BatchOutcomes, RouterError> {
         let items = u32::try_from(batch.outcome_count()).unwrap_or(u32::MAX);

@@ -1,4 +1,4 @@
-//! Step 1 of a payment's path: receives a front-end's request, and sends the reply at the end.
+//! Step 1 in the router: receives a front-end's request, and sends the reply at the end.
 //!
 //! [`FrontEndHandler::request`] is the entry point. It admits and decodes the request, splits it
 //! into parts, puts each part into its batch queue, waits for all outcomes and encodes the reply.
@@ -43,9 +43,9 @@ pub struct FrontEndHandler {
     /// Hash of the genesis.
     pub cluster: Hash,
     pub routes: Arc<Routes>,
-    /// It also executes registry operations.
+    /// The chain that executes registry operations and holds the merchants' balances.
     pub hf_chain: ChainId,
-    /// Batch queues of each chain.
+    /// How many batch queues each chain has.
     pub queues_per_chain: NonZero<u8>,
     pub admission: AdmissionControl,
     pub queues: watch::Receiver<Chains>,
@@ -61,7 +61,7 @@ enum DecodedRequest {
     /// Gets a single result. Boxed because it is rare and would make every request's future larger:
     /// see [`FrontEndHandler::request`].
     Whole(Box<WholeRequest>),
-    /// It can wait long, and has limits of its own.
+    /// Messaging between institutions, which can wait long and so has its own limits.
     Message(Box<MessageRequest>),
 }
 
@@ -286,8 +286,8 @@ impl Handler for FrontEndHandler {
         }
     }
 
-    /// A router's own file may be old. It has the revocations of every node that has answered it, and a
-    /// leader has those of a quorum.
+    /// The router's stored certificate revocations may be stale. It learns those of each node that
+    /// answers, and a leader has those of a quorum.
     fn knows_revocations(&self) -> bool {
         self.queues.borrow().values().any(|queues| queues.chain().has_had_leader())
     }
@@ -306,7 +306,7 @@ impl Handler for FrontEndHandler {
         metric::denied("revoked");
     }
 
-    /// There is one such future for each payment under way, and together they exceed the
+    /// There is one such future for each payment in flight, and together they exceed the
     /// processor's caches. So little is kept across an `await`, and rare paths are boxed.
     async fn request(self: Arc<Self>, peer: Arc<Identity>, payload: Bytes) -> EncodedReply {
         if let Role::Router(sender) = peer.role {

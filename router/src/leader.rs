@@ -11,7 +11,7 @@
 //!   [`SEARCH_INTERVAL_MS`].
 //! - A leader that stops answering stays known until another replica says that it leads, its
 //!   connection is lost, or [`SILENCE_MS_MAX`] has passed.
-//! - All that holds while the leader is believed. Otherwise the leader is the one that enough validators
+//! - All that holds while the leader is trusted. Otherwise the leader is the one that enough validators
 //!   name, whatever it says itself.
 
 use std::convert::Infallible;

@@ -1,4 +1,4 @@
-//! Step 7 of a payment's path: picks the outcomes of one part from the reply to its batch. Pure.
+//! Step 7 in the router: picks the outcomes of one part from the reply to its batch. Pure.
 //!
 //! The receipts are not copied: every part keeps the whole reply and the positions of its own
 //! outcomes.

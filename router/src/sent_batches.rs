@@ -8,10 +8,10 @@ use tributary_types::{Position, TimeMs};
 use tributary_wire::node::Submitted;
 use tributary_wire::router::SentBatch;
 
-/// Of each chain: 2 MiB, and about a minute under the highest load.
+/// The limit for each chain. It takes 2 MiB, and covers about a minute at peak load.
 const BATCHES_MAX: usize = 65_536;
 
-/// Each with the position of its first outcome, oldest first.
+/// Recent batches, sorted by the position of their first outcome.
 #[derive(Debug, Default)]
 pub struct SentBatches(Mutex<VecDeque<(Position, SentBatch)>>);
 

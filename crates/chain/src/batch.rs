@@ -35,7 +35,7 @@ pub const BATCH_TERMS_BYTES_MAX: usize = 1 << 20;
 pub struct OwnerSignature {
     /// Index of the payment in the batch.
     pub payment: u32,
-    /// Over [`terms::owner_message`].
+    /// Signs [`terms::owner_message`].
     pub signature: Signature,
 }
 canonical!(OwnerSignature { payment: u32, signature: Signature });
@@ -57,7 +57,7 @@ pub struct Batch {
     pub owner_signatures: Vec<OwnerSignature>,
     /// Strictly ascending by payment.
     pub terms: Vec<PaymentTerms>,
-    /// Over [`Batch::signing_hash`].
+    /// The institution's signature over [`Batch::signing_hash`].
     pub signature: Signature,
 }
 

@@ -1,4 +1,4 @@
-//! The terms of a payment: what it asks for besides moving money between its two accounts.
+//! The terms of a payment: optional additions such as an idempotency key, a hold or a split.
 //!
 //! Terms travel beside the payment's record, as owner signatures do. So a payment without terms
 //! costs nothing more, and histories and proofs have the same records for all payments.
@@ -30,14 +30,14 @@ pub const SPLIT_LEGS_MAX: usize = 64;
 pub struct Terms {
     pub key: Option<CallerKey>,
     pub purpose: Purpose,
-    /// The fingerprint of a document, such as an invoice, from version 8 of the rules on.
+    /// The fingerprint of a document, such as an invoice, from protocol version 8 on.
     pub document: Option<DocumentFingerprint>,
-    /// Of the payer's signers, from version 8 on. It is no part of [`Terms::content`].
+    /// The payer's multisig signatures, from version 8 on. They are not part of [`Terms::content`].
     pub joint_signature: Option<Box<JointSignature>>,
     /// The most that the payer agrees to pay in fees, from version 8 on.
     pub fee_max: Option<Amount>,
-    /// Of the signers that rules name, over [`approval_message`], from version 8 on. It is no part of
-    /// [`Terms::content`].
+    /// The signatures over [`approval_message`] that a policy demands, from version 8 on. They are
+    /// not part of [`Terms::content`].
     pub approval: Option<Box<JointSignature>>,
 }
 
@@ -55,11 +55,11 @@ canonical!(PaymentTerms { payment: u32, terms: Terms });
 /// first one's outcome, whatever their ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CallerKey {
-    /// Of the caller's text, which no block contains.
+    /// The hash of the caller's key. The text itself enters no block.
     pub hash: u128,
     /// Block time for which the chain keeps the key.
     pub keep_ms: u64,
-    /// The hash of another text that means the same key, from version 8 of the rules on. If the
+    /// The hash of another text that means the same key, from protocol version 8 on. If the
     /// chain does not keep `hash`, it looks for this one. A new key is kept under `hash` alone.
     ///
     /// It is no part of [`Terms::content`], so a router can remove it for a chain with older rules,
@@ -82,9 +82,9 @@ pub enum Purpose {
     Void(PaymentId),
     /// The payer also pays these merchants, all or none.
     Split(Vec<Leg>),
-    /// A capture that also pays further merchants, all or none, from version 8 of the rules on.
+    /// A capture that also pays further merchants, all or none, from protocol version 8 on.
     SplitCapture(Box<SplitCapture>),
-    /// It is one leg of a path through dealers, all or none, from version 8 of the rules on.
+    /// It is one leg of a path through dealers, all or none, from protocol version 8 on.
     Exchange(Box<ExchangeTerms>),
 }
 
@@ -92,7 +92,7 @@ pub enum Purpose {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SplitCapture {
     pub hold: PaymentId,
-    /// To other merchants of the same institution as the hold's.
+    /// These pay other merchants at the institution of the hold's merchant.
     pub legs: Vec<Leg>,
 }
 
@@ -227,7 +227,7 @@ impl Terms {
         Self { key, purpose, document: None, joint_signature: None, fee_max: None, approval: None }
     }
 
-    /// Whether older rules and programs must refuse them. The alias of a key can be removed instead.
+    /// Whether these terms need protocol version 8. A key's alias does not count, as it can be removed.
     #[must_use]
     pub const fn need_version_8(&self) -> bool {
         self.document.is_some()
@@ -257,7 +257,8 @@ impl Terms {
         legs(payment, self.purpose.legs()).chain(further)
     }
 
-    /// The first payer and the last payee. Only an exchange has other ones than its record. A key holds for these.
+    /// The first payer and the last payee, which scope the idempotency key. They differ from the
+    /// record's accounts only for an exchange.
     #[inline]
     #[must_use]
     pub fn parties(&self, payment: &Payment) -> (AccountId, AccountId) {
@@ -277,7 +278,8 @@ impl Terms {
         matches!(self.key, Some(CallerKey { alias: Some(_), .. }))
     }
 
-    /// For a receiver from before version 8 of the rules. If the chain keeps only the alias, the payment then pays again.
+    /// Drops the alias for a receiver older than protocol version 8. If the chain keeps the key
+    /// only under that alias, the payment then pays again.
     pub const fn remove_key_alias(&mut self) {
         if let Some(key) = &mut self.key {
             key.alias = None;
@@ -304,7 +306,7 @@ impl Terms {
             }
     }
 
-    /// What the receipt of the accepted payment says that it belongs to. `id` is the payment's.
+    /// The payment, hold, split or exchange to which the receipt links. `id` is this payment's.
     #[must_use]
     pub fn link(&self, id: PaymentId) -> Option<Link> {
         match &self.purpose {
@@ -319,7 +321,7 @@ impl Terms {
         }
     }
 
-    /// Identifies what a payment asks for. It leaves out what may differ in a repetition: the id,
+    /// Identifies what a payment asks for. It leaves out what may differ in a retry: the id,
     /// the time for which the key is kept, and the proof of a refunded payment.
     #[must_use]
     pub fn content(&self, record: &PaymentRecord) -> Hash {
@@ -333,7 +335,7 @@ impl Terms {
         key_hash.encode(&mut bytes);
         self.purpose.encode_without_proof(&mut bytes);
         self.document.inspect(|document| document.encode(&mut bytes));
-        // It is shorter than a fingerprint, so the length tells which of the two there are.
+        // No tag is needed: an amount is shorter than a fingerprint, so the length shows which are present.
         self.fee_max.inspect(|most| most.encode(&mut bytes));
         Domain::Terms.hash(&bytes[PaymentId::BYTES_MIN..])
     }

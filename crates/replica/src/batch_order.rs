@@ -1,4 +1,4 @@
-//! Keeps the order of batches that a router has under way together.
+//! Keeps the order of batches that a router has in flight together.
 //!
 //! A batch can name earlier batches by their signatures. The leader queues it only behind all of
 //! them. Blocks take the queue in order, and a leader's block commits only with its blocks before
@@ -14,7 +14,7 @@ use tributary_types::Signature;
 
 use crate::effect::RequestId;
 
-/// A router names a batch only until it has the reply. This covers seconds at the highest rate.
+/// How many signatures are remembered: seconds at peak load. A router names only unanswered batches.
 const SIGNATURES_MAX: usize = 4_096;
 /// Most batches of one institution that wait for earlier ones. The host limits their bytes.
 const EARLY_BATCHES_MAX: usize = 128;
@@ -33,7 +33,7 @@ pub(crate) struct EarlyBatch {
 #[derive(Debug, Default)]
 pub(crate) struct BatchOrder {
     queued: BTreeSet<[u8; 64]>,
-    /// The same, oldest first.
+    /// The signatures of `queued`, oldest first, for eviction.
     queued_by_age: VecDeque<[u8; 64]>,
     early: VecDeque<EarlyBatch>,
 }
@@ -54,7 +54,7 @@ impl BatchOrder {
         signatures.iter().all(|it| self.queued.contains(it.as_bytes()))
     }
 
-    /// Returns false if too many wait.
+    /// Holds a batch until its predecessors arrive. Returns false if its institution has too many waiting.
     pub fn hold(&mut self, batch: EarlyBatch) -> bool {
         let own = self.early.iter().filter(|it| it.batch.institution == batch.batch.institution);
         let has_room = own.count() < EARLY_BATCHES_MAX;

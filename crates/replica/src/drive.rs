@@ -1,4 +1,4 @@
-//! Carries out what the engine asks for: sends messages, writes the log, executes blocks.
+//! Carries out what the consensus engine asks for: sends messages, writes the log, executes blocks.
 //!
 //! One piece of work is finished before the engine is asked for the next, unless execution waits for
 //! sealed pages ([`crate::sealed`]). Then the committed entries queue up, and the engine goes on. The
@@ -141,7 +141,7 @@ impl Replica {
         self.handover.role_changed(role.leads);
         self.send_clock_notice_soon();
         if self.engine.is_bft() {
-            // Reads need no particular proposer, and a later round may still decide an own body.
+            // Reads need no particular proposer, and a later round may still commit this replica's block.
             return if role.leader.is_some() {
                 self.refuse_queued()
             } else {
@@ -161,13 +161,13 @@ impl Replica {
         self.forget_offers();
     }
 
-    /// Gives up all own blocks, and refuses what waits.
+    /// Answers `Unknown` for all blocks that this replica has in flight, and refuses waiting requests.
     pub(crate) fn abandon_in_flight(&mut self) {
         self.abandon_blocks(|_| true);
         self.refuse_waiting();
     }
 
-    /// Returns whether any own block was lost.
+    /// Answers `Unknown` for the blocks in flight that are lost. Returns whether there were any.
     fn abandon_blocks(&mut self, is_lost: impl Fn(&InFlight) -> bool) -> bool {
         let proposed = self.in_flight.len();
         while let Some(place) = self.in_flight.iter().position(&is_lost)
@@ -203,7 +203,7 @@ impl Replica {
         let (mut entry, height) = (entry?, self.ledger.header().height.next());
         let index = entry.position.index;
         if self.engine.is_bft() && self.abandon_blocks(|it| it.place.has_lost_to(&entry, height)) {
-            // Later batches may depend on those.
+            // Queued batches may have to follow those of the lost blocks.
             self.refuse_queued();
         }
         let proposed = self.in_flight.pop_front_if(|block| block.place.is(&entry, height));
@@ -211,7 +211,8 @@ impl Replica {
             (None, _) => {}
             (Some(bytes), Some(own)) => {
                 if !self.supply_sealed(&own.body)? {
-                    // Its callers are told if the leadership is lost meanwhile.
+                    // The block stays in flight, so that its callers are told if leadership is lost
+                    // meanwhile.
                     self.in_flight.push_front(own);
                     self.unfinished_work.committed.push_front(Ok(entry));
                     return Ok(());

@@ -16,7 +16,7 @@
 //!   certificate to be proved ([`crate::Limits::uncertified_blocks_max`]).
 //! - Nothing is proposed while leadership moves ([`crate::handover`]).
 //! - Nothing is proposed without recent clock reports of a quorum. Without them block time would
-//!   not move, and new ids might be refused for good. A leader that hears a quorum has the reports
+//!   not move, and new ids might be refused permanently. A leader that hears a quorum has the reports
 //!   within [`crate::CLOCK_INTERVAL_MS`].
 
 use std::time::Duration;
@@ -40,12 +40,12 @@ use crate::replica::Replica;
 pub const RETRY_AFTER_MS: u64 = 100;
 /// Most bytes of one batch or delivery, so that a block with it alone fits a log entry.
 pub const ITEM_BYTES_MAX: usize = ENTRY_BYTES_MAX - (64 << 10);
-/// Between two blocks in flight that are not full. Each costs CPU, whatever its size.
+/// The shortest interval between pipelined blocks that are not full. Each block has a fixed CPU cost.
 const BLOCK_INTERVAL_MIN: Duration = Duration::from_millis(2);
 const BLOCKS_PER_ROUND_TRIP_MAX: u32 = 8;
 
 impl Replica {
-    /// A batch whose signatures the host has verified. It gets one [`Reply`].
+    /// Queues a batch whose signatures the host has verified. It gets one [`Reply`].
     pub fn handle_submit(&mut self, request: RequestId, batch: Batch) {
         self.handle_submit_after(request, batch, Vec::new());
     }
@@ -81,7 +81,7 @@ impl Replica {
         (self.round_trip >= 2 * interval).then(|| interval.saturating_sub(waited))
     }
 
-    /// The network's round trip to as many other validators as a commit needs.
+    /// Sets the network's round-trip time to as many other validators as a commit needs.
     pub const fn handle_round_trip(&mut self, round_trip: Duration) {
         self.round_trip = round_trip;
     }
@@ -147,7 +147,8 @@ impl Replica {
         self.take_read(request, is_stuck, |reads, request| reads.push_later(after, request));
     }
 
-    /// A read `is_stuck` if it needs a block while none is made. It must not take the room of others.
+    /// Queues a read. One that `is_stuck` needs a block while none can be made, and is refused so
+    /// that it does not fill the queue.
     fn take_read(
         &mut self,
         request: RequestId,
@@ -201,7 +202,7 @@ impl Replica {
         self.reads.clear().into_iter().for_each(|request| self.refuse(request));
     }
 
-    /// The same without the reads.
+    /// Refuses the batches and deliveries that were not proposed. Reads keep waiting.
     pub(crate) fn refuse_queued(&mut self) {
         let mut requests = self.pending.clear();
         requests.extend(self.batch_order.clear());
@@ -233,8 +234,8 @@ impl Replica {
         self.votes.uncertified() >= self.config.limits.uncertified_blocks_max
     }
 
-    /// A follower that waits for a snapshot may be needed for the next certificate, so a few
-    /// blocks are kept for that.
+    /// Whether too many blocks lack a certificate to propose another. A few more are allowed for a
+    /// follower's snapshot, because the next certificate may need that follower.
     pub(crate) fn awaits_certificate(&self) -> bool {
         let limit = self.config.limits.uncertified_blocks_max;
         let is_needed = self.snapshot_queue.needs_block_after(self.ledger.header());
@@ -332,7 +333,7 @@ impl Replica {
         true
     }
 
-    /// The engine has not taken this body.
+    /// Refuses the requests of a body that the consensus engine did not accept.
     pub(crate) fn refuse_unproposed(&mut self, body: &Body, requests: &Requests) {
         self.pending.finish(body);
         for request in requests.ids() {

@@ -34,7 +34,7 @@ struct Queued {
     bytes: Vec<u8>,
 }
 
-/// The requests that a block in flight will answer. An item that is only watched has `None`.
+/// The requests that a block in flight will answer. An item without a queued request has `None`.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     /// In the order of the body's deliveries.
@@ -62,14 +62,14 @@ pub(crate) struct InFlight {
 /// How a replica finds its own block among the committed ones.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Proposed {
-    /// Under Raft.
+    /// Raft identifies the block by its position in the log.
     InLog(LogPosition),
-    /// Under BFT, with the body's root.
+    /// BFT identifies the block by its height and its body's root.
     ForHeight(BlockHeight, Hash),
 }
 
 impl Proposed {
-    /// Whether this is the entry, whose block will have this height.
+    /// Whether the committed `entry`, whose block will have `height`, is this proposal.
     pub fn is(self, entry: &Committed, height: BlockHeight) -> bool {
         match self {
             Self::InLog(position) => position == entry.position,
@@ -105,7 +105,7 @@ impl Gathered {
     }
 }
 
-/// See the module head.
+/// The batches and deliveries that wait for a block.
 #[derive(Debug)]
 pub(crate) struct Pending {
     limits: Limits,
@@ -204,8 +204,8 @@ impl Pending {
         self.gather_with(clocks, None, 0, std::iter::empty())
     }
 
-    /// The same, but all `watched` items that fit come after the `first` few of the queue. Each comes
-    /// with its size in bytes. If the queue has it too, the block has it once.
+    /// Like [`Self::gather`], but `watched` items, which a BFT proposer must not leave out, follow the
+    /// `first` few of the queue. Each comes with its size in bytes, and enters the block only once.
     pub fn gather_with<'a>(
         &mut self,
         clocks: Vec<ClockReport>,

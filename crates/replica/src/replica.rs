@@ -67,7 +67,7 @@ use crate::witnesses::Witnesses;
 /// is dead.
 const TICKS_PER_CALL_MAX: u64 = 2;
 
-/// See the module head.
+/// One validator's copy of a chain. It does no I/O: the host feeds it inputs and polls its effects.
 pub struct Replica {
     pub(crate) config: ReplicaConfig,
     pub(crate) genesis: Arc<Genesis>,
@@ -112,7 +112,7 @@ pub struct Replica {
     /// The part of the engine's work that is not done yet.
     pub(crate) unfinished_work: UnfinishedWork,
     pub(crate) sealed: SealedWork,
-    /// Until [`Effect::DiskRecovered`]. The engine may have recovered earlier.
+    /// Stays set until [`Effect::DiskRecovered`], even if the engine has recovered earlier.
     pub(crate) recovering_lost_disk: bool,
     /// Whether the last block is executed but its header is not yet passed to `votes`.
     pub(crate) is_header_unrecorded: bool,
@@ -354,7 +354,7 @@ impl Replica {
         self.stopped.is_some()
     }
 
-    /// Stops for ever.
+    /// Stops the replica permanently. Only the first cause is reported.
     pub(crate) fn stop(&mut self, fatality: Fatality) {
         if self.stopped.is_none() {
             self.stopped = Some(fatality.clone());

@@ -47,14 +47,14 @@ pub enum RouterRequest {
     Cluster,
     /// Asks for the router's wall clock.
     Clock,
-    /// As `Pay`. The chains must have version 6 of the rules.
+    /// As `Pay`, with terms such as idempotency keys. The chains need protocol version 6.
     PayWithTerms {
         payments: Canonical<Vec<PaymentRecord>>,
         owner_signatures: Canonical<Vec<OwnerSignature>>,
         /// Ascending by payment.
         terms: Canonical<Vec<PaymentTerms>>,
     },
-    /// Asks every replica for the newest version of the rules that its program knows.
+    /// Asks every replica for the newest protocol version that its program knows.
     KnownRules,
     /// As `Query`, from a client that knows that slots move, and this many active chains.
     QueryOfChains {
@@ -87,12 +87,12 @@ pub enum RouterReply {
         /// proof.
         routes: Option<Box<RoutesProof>>,
     },
-    /// To `Pay` and `Operate`: one result per item, in the order of the request. Also to `Forward`,
-    /// if an item is [`RouterError::NotFinal`].
+    /// Answers `Pay`, `PayWithTerms` and `Operate` with one result per item, in request order. It
+    /// also answers `Forward` if an item is [`RouterError::NotFinal`].
     Outcomes(#[serde(with = "outcomes")] Vec<Result<Outcome, RouterError>>),
-    /// To `Forward`.
+    /// Answers `Forward`.
     Submitted(Submitted),
-    /// To `Query`.
+    /// Answers `Query`.
     Answer(Box<Answer>),
     /// Chain, validator and the status that it reported; `None` if it did not answer.
     Cluster(Vec<(ChainId, u16, Option<Answer>)>),
@@ -105,16 +105,16 @@ pub enum RouterReply {
     /// Chain, validator and status; `None` if it did not answer, or does not know the question.
     Engines(Vec<(ChainId, u16, Option<EngineStatus>)>),
     Message(Box<MessageReply>),
-    /// With its signature over `key_offer_hash`.
+    /// The node's key, with its signature over `key_offer_hash`.
     ValidatorKey(KeySignature),
 }
 
 /// What a router remembers of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SentBatch {
-    /// By the router's clock.
+    /// When the batch was sent, by the router's clock.
     pub sent: TimeMs,
-    /// Until the chain's reply, with all retries.
+    /// The time until the chain replied, including all retries.
     pub took_us: u32,
     pub items: u32,
 }
@@ -147,13 +147,13 @@ pub enum RouterError {
     /// the same ids.
     #[error("outcome unknown, retry with the same ids: {0}")]
     OutcomeUnknown(String),
-    /// A retry does not help.
+    /// The request was refused for a reason that a retry does not change.
     #[error("refused: {0}")]
     Refused(String),
     /// As `Refused`, with a cause that the caller acts on. Only a whole request has this error.
     #[error("refused: {0}")]
     RefusedFor(RefusalCause),
-    /// The item may still execute, but a repetition now would be refused too.
+    /// The item may still execute, but a retry now would be refused too.
     #[error("not accepted for now: {0}")]
     NotFinal(Box<NotFinal>),
 }

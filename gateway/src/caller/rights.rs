@@ -43,8 +43,8 @@ impl Caller {
         self.refunding_merchant().is_ok_and(|only| only.is_none_or(|it| it == merchant))
     }
 
-    /// Every submission passes here, whichever route has made it. The route checks the scope. `currency` is that
-    /// of the request's record. Of an exchange, the first payer and its amount count.
+    /// Checks the API key's merchant restriction and amount limits. The route checks the scope. `currency`
+    /// is that of the request's record. For an exchange, the first payer's amount counts.
     pub fn may_send(&self, request: &Request, currency: AssetCode) -> Result<(), Problem> {
         let (payment, purpose) = (request.sent(), &request.terms().purpose);
         let is_own_refund = || purpose.refunded().is_some() && self.may_refund(payment.debit);
@@ -100,7 +100,7 @@ impl Caller {
         checked.map_err(|problem| problem.at("limits"))
     }
 
-    /// Such as `50.00 GBP`.
+    /// Formats an amount as in `50.00 GBP`.
     pub fn amount_text(&self, amount: Amount, currency: AssetCode) -> String {
         match self.api.client.asset(currency) {
             Some(asset) => self.api.client.money(amount, asset.id).to_string(),

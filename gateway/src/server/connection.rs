@@ -20,7 +20,7 @@ use crate::tls::ALPN_HTTP2;
 /// HTTP/2 begins with this method, which is reserved for it. Every request is longer.
 const HTTP2_START: [u8; 4] = *b"PRI ";
 
-/// With or without TLS. As a trait object, each protocol is compiled only once.
+/// A connection with or without TLS. It is a trait object so that each protocol compiles only once.
 pub trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Socket for T {}
 
@@ -41,7 +41,7 @@ pub async fn serve(
     metrics::counter!("tributary_gateway_connections_total", "protocol" => protocol).increment(1);
     if is_http2 {
         let served = Box::pin(http2::serve(socket, routes, idle_max, &mut stopping)).await;
-        // A caller confirms what it reads. A closed socket would answer that with a reset.
+        // An HTTP/2 client acknowledges what it reads. A closed socket would answer that with a reset.
         discard_until_closed(stream).await;
         return served;
     }

@@ -1,4 +1,4 @@
-//! Turns each result of the SDK into a payment or a problem.
+//! Turns each result of the SDK into an HTTP reply: a payment, or an error ([`Problem`]).
 //!
 //! | SDK | status | `outcome` |
 //! | --- | --- | --- |
@@ -32,7 +32,7 @@ use crate::payment::{Payment, Status, url_of};
 use crate::policies::PaidFees;
 use crate::problem::{Problem, not_final, unanswered, unsigned};
 
-/// Enough for a usual payment.
+/// The initial size of a reply's buffer, which fits a typical payment.
 const PAYMENT_JSON_BYTES: usize = 512;
 
 impl Submission {
@@ -165,7 +165,7 @@ impl Submission {
                 problem.0.detail = rule.reason(receipt.code);
                 problem.0.rule = Some(rule.into());
             } else if !caller.may_learn_rules() {
-                // The SDK's reason can name the rule.
+                // The SDK's reason can name the policy rule, which this caller may not see.
                 receipt.code.reason().clone_into(&mut problem.0.detail);
             }
         }
@@ -238,7 +238,7 @@ impl Submission {
             _ => return self.with_url(unanswered(Code::NoAnswer, &error)),
         };
         let code = outcome.receipt.code;
-        // The gateway made this id. The key stays free, and can still pay by another gateway.
+        // The gateway made this id, so the caller is not at fault. A retry at another gateway can pay.
         if self.identity.id.is_none()
             && matches!(code, OutcomeCode::Expired | OutcomeCode::FromFuture)
         {
@@ -285,7 +285,7 @@ impl Submission {
         shown
     }
 
-    /// With a key, the id of this submission tells nothing about an earlier one.
+    /// Adds the status URL. It prefers the idempotency key, because each retry can have a new id.
     pub(super) fn with_url(&self, mut problem: Problem) -> Problem {
         let tributary_client::Payment { id, debit, .. } = *self.payment();
         problem.0.url = Some(match (&self.identity.key, self.purpose()) {
@@ -311,7 +311,7 @@ impl Payment {
         }
     }
 
-    /// As the reply to its submission.
+    /// Builds the HTTP response to the request that submitted this payment.
     pub fn submitted(self) -> Response {
         let (status, mut body) = (self.http_status(), Vec::with_capacity(PAYMENT_JSON_BYTES));
         serde_json::to_writer(&mut body, &self).expect("memory can be written");

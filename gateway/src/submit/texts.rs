@@ -1,4 +1,4 @@
-//! Stores the texts of submissions before they are sent, and adds them to the replies.
+//! Stores descriptions, metadata and long references outside the ledger, and adds them to replies.
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{timeout, timeout_at};
@@ -13,7 +13,7 @@ use crate::limits::READS_AT_ONCE_MAX;
 use crate::payment::Payment;
 use crate::problem::Problem;
 
-/// The end of the submission at `index`.
+/// The result of the submission at `index` of its request.
 pub(super) struct Concluded {
     pub index: usize,
     /// `None` if it may still execute.
@@ -22,7 +22,7 @@ pub(super) struct Concluded {
 }
 
 impl Submission {
-    /// `reference` is the text of the reference that the request has already.
+    /// Keeps what no block holds. `reference` is the full text of the request's reference.
     #[inline]
     pub fn with_texts(
         mut self,
@@ -43,7 +43,7 @@ impl Submission {
     }
 }
 
-/// After an error none of them may be sent.
+/// Call this before submitting. If it fails, none of the payments may be sent.
 pub(super) async fn store(all: &[Submission], caller: &Caller) -> Result<(), Problem> {
     if all.iter().any(|it| it.attachment().is_some()) {
         Box::pin(attach(all, caller)).await?;
@@ -78,8 +78,8 @@ async fn attach(all: &[Submission], caller: &Caller) -> Result<(), Problem> {
     })
 }
 
-/// Records which submissions have executed, and gives repetitions the texts of the first. For a
-/// submission without description and metadata, it neither writes nor reads the database.
+/// Records which submissions executed, and answers a retry with the first description and metadata.
+/// A submission that has neither does not touch the database.
 pub(super) async fn finish(all: &[Submission], ends: &mut [Concluded], caller: &Caller) {
     record(all, ends, caller).await;
     let mut replies = Vec::new();
@@ -120,7 +120,7 @@ async fn record(all: &[Submission], ends: &[Concluded], caller: &Caller) {
             store.references.note_repetition(&it.payment().into());
         }
         if let Some((texts, execution)) = it.attachment().zip(execution) {
-            // Only an id that the caller has chosen can have rival texts, which a read could meet.
+            // A caller's own id can come with conflicting metadata, so record the winner before replying.
             let list = if it.identity.id.is_some() { &mut now } else { &mut later };
             list.push(texts.after(&it.request, execution));
         }

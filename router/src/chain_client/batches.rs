@@ -1,4 +1,4 @@
-//! Gets the outcomes of a batch: on the leader's word, or with proofs if the chain needs them.
+//! Gets the outcomes of a batch from a trusted leader, or with proofs if the chain needs them.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ impl ChainClient {
         aliases: Aliases,
     ) -> Result<BatchOutcomes, RouterError> {
         let (begin, sent) = (Instant::now(), wall_clock());
-        // A chain can change its engine while a batch is under way.
+        // A chain can change its engine while a batch is in flight.
         let (is_proved, result) = tokio::select! {
             biased;
             committee = self.proofs_needed() => {
@@ -102,7 +102,7 @@ impl ChainClient {
         match reply {
             Ok(NodeReply::Submitted(submitted)) => Ok(submitted),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
-            // It becomes the error of single items, and those have no cause as a type.
+            // The error is copied to each item, and only a whole request may have a typed cause.
             Err(error) => Err(released::as_text(error)),
         }
     }
@@ -127,7 +127,7 @@ impl Outgoing {
     }
 }
 
-/// Spares each attempt a copy of the batch.
+/// Encodes a borrowed batch, so that no attempt has to clone it.
 pub(super) struct BatchRef<'a, B>(pub(super) &'a B);
 
 impl<B: Encode> Encode for BatchRef<'_, B> {

@@ -1,4 +1,4 @@
-//! Sends the parts of a request to their chains, and after slots that have moved.
+//! Sends the parts of a request to their chains, and resends items whose account has migrated.
 
 use std::time::Instant;
 

@@ -146,7 +146,7 @@ pub struct Examined {
     digests: Vec<Hash>,
     /// Hash of the certified header.
     header_hash: Hash,
-    /// The sets that the delivery's successions replace, oldest first.
+    /// The validator sets that this delivery proves to be replaced, oldest first.
     pub replaced: Vec<ValidatorSet>,
     /// The set that signed the header, if it is later than the registered one.
     successor: Option<ValidatorSet>,

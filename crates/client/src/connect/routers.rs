@@ -40,7 +40,7 @@ pub(crate) struct Routers {
     expected: Expected,
     /// `None` for an auditor, and for a reader of an observer.
     institution: Option<InstitutionId>,
-    /// So many routers are those of the configuration. They come first, and always stay.
+    /// How many routers come from the configuration. They are listed first, and are never removed.
     configured: usize,
     known: watch::Sender<Arc<KnownRouters>>,
     /// Index of the router in use, modulo their number.
@@ -49,7 +49,7 @@ pub(crate) struct Routers {
 
 pub(crate) struct KnownRouters {
     all: Vec<Arc<Router>>,
-    /// The same links. Messages have an order of their own, so that their failures do not move payments.
+    /// Messaging fails over separately, so that its errors do not switch the router for payments.
     pub(crate) for_messages: RouterLinks,
 }
 
@@ -59,7 +59,7 @@ impl KnownRouters {
         Arc::new(Self { all, for_messages })
     }
 
-    /// Each with its address as it was written.
+    /// Returns each router's unresolved address and its link.
     pub(crate) fn links(&self) -> impl Iterator<Item = (&str, &PeerLink)> {
         self.all.iter().map(|router| (router.address.as_str(), &router.link))
     }
@@ -70,7 +70,7 @@ struct Router {
     link: PeerLink,
     /// Why its host name has no address.
     lookup_failure: Option<watch::Receiver<Option<String>>>,
-    /// It ends when this is dropped.
+    /// The task that resolves the host name. Dropping this stops it.
     _lookup: JoinSet<()>,
 }
 
@@ -93,7 +93,7 @@ impl Router {
         Arc::new(Self { address, link, lookup_failure: Some(failed), _lookup: lookup })
     }
 
-    /// Why there is no connection, if more is known than that.
+    /// The cause of a missing connection, if known: a revoked certificate or a failed DNS lookup.
     fn obstacle(&self) -> Option<String> {
         let failure = self.lookup_failure.as_ref().filter(|_| !self.link.is_connected());
         self.link.revoked().or_else(|| failure?.borrow().clone())
@@ -206,9 +206,9 @@ impl Routers {
         })
     }
 
-    /// Whether the router in use is known to be from before version 8 of the rules.
+    /// Whether the router in use is known to be from before protocol version 8.
     pub(crate) async fn is_old(&self, deadline: Instant) -> bool {
-        // Every router refuses the probe. Only the way in which it does so counts.
+        // Every router refuses the probe, but only an old one fails to decode it.
         self.ask(old_router::probe(), deadline).await.is_undecodable()
     }
 
@@ -263,8 +263,8 @@ impl Routers {
     }
 }
 
-/// Whether another router could do no better. This one may have no connection to the chain, or a key
-/// that does not sign.
+/// Returns `false` if another router might do better, because this one could not learn an outcome
+/// or could not sign.
 fn has_all_outcomes(reply: &RouterReply) -> bool {
     !has_error(reply, |error| {
         matches!(error, RouterError::OutcomeUnknown(_)) || error.is_unsigned()

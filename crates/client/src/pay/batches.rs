@@ -110,7 +110,8 @@ impl Client {
         }
         let is_moved = |it: &Outcome| it.receipt.code == OutcomeCode::Moved;
         if self.retries() && results.iter().flatten().any(is_moved) {
-            // For the next batches. If this fails, they are refused as `moved` and it is tried again.
+            // Refresh the route table for later batches. After a failure, their `moved` triggers
+            // this again.
             _ = self.with_deadline(SHAPE_WAIT).admin().prove_shape().await;
         }
         results

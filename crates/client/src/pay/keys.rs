@@ -23,7 +23,7 @@ pub const KEY_KEPT_MIN: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Key(pub(crate) CallerKey);
 
-/// An empty text is most likely a missing value, and would make different payments look alike.
+/// An empty key is refused: it is probably a missing value, and would make payments look like retries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("a key must not be empty")]
 pub struct EmptyKey;
@@ -48,9 +48,9 @@ impl Key {
     }
 
     /// The same key, which the chain also finds if it was first used as this other text. The
-    /// gateway so makes one key of `k` and `"k"`.
+    /// gateway uses this to treat `k` and `"k"` as one key.
     ///
-    /// That is atomic only with version 8 of the rules and a router that knows it. Without them
+    /// That is atomic only with protocol version 8 and a router that knows it. Without them
     /// the alias is read first, so requests that are in flight with both texts can both pay.
     #[must_use]
     pub fn with_alias(self, text: &str) -> Self {
@@ -58,7 +58,7 @@ impl Key {
     }
 
     /// The same key, kept this long if that is above [`KEY_KEPT_MIN`]. The operator sets the
-    /// maximum. A repetition does not extend the time.
+    /// maximum. A retry does not extend the time.
     #[must_use]
     pub fn kept_for(self, time: Duration) -> Self {
         Self(CallerKey { keep_ms: millis(time.max(KEY_KEPT_MIN)), ..self.0 })

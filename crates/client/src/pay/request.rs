@@ -1,7 +1,7 @@
-//! The one request: a payment, with or without terms.
+//! [`Request`]: a payment with optional terms, as the SDK submits it.
 //!
 //! Terms are a key, a refunded payment, a hold, further legs, or a document. A request has one of two
-//! forms on the wire. The plain form works with every version of the rules. The form with terms needs
+//! forms on the wire. The plain form works with every protocol version. The form with terms needs
 //! version 6, and has another fingerprint even if its terms are empty: to a chain, the same id in
 //! the other form is another payment. So nothing but the caller changes a request's form.
 
@@ -55,7 +55,7 @@ impl Request {
     }
 
     /// Pays `amount` to the hold's merchant, and the further legs to other merchants of its
-    /// institution. All comes out of the hold, or nothing. Legs need version 8 of the rules.
+    /// institution. All comes out of the hold, or nothing. Legs need protocol version 8.
     pub fn capture_with_legs(hold: &Payment, amount: Amount, further: Vec<Leg>) -> Self {
         Self::new(
             Payment { id: new_payment_id(), amount, ..*hold },
@@ -87,15 +87,15 @@ impl Request {
     }
 
     /// The same request with the [`fingerprint`](crate::fingerprint) of a document, such as an invoice.
-    /// It needs version 8 of the rules, and a repetition must have the same one.
+    /// It needs protocol version 8, and a retry must have the same one.
     pub fn with_document(self, document: DocumentFingerprint) -> Self {
         let terms = Terms { document: Some(document), ..self.terms };
         Self { terms, has_terms: true, owner_signature: None, ..self }
     }
 
     /// The same request, which is not accepted if the fees of policies come to more than `most`. An account
-    /// with an owner's key or signers pays no fee without this. It needs version 8 of the rules, and a
-    /// repetition must have the same maximum.
+    /// with an owner's key or signers pays no fee without this. It needs protocol version 8, and a
+    /// retry must have the same maximum.
     pub fn with_fee_max(self, most: Amount) -> Self {
         let terms = Terms { fee_max: Some(most), ..self.terms };
         Self { terms, has_terms: true, owner_signature: None, ..self }
@@ -214,7 +214,7 @@ impl Request {
         self.terms.purpose.exchange().and_then(|it| it.legs(id, reference)).unwrap_or_default()
     }
 
-    /// Whether it is sent in the form with terms, which needs version 6 of the rules.
+    /// Whether it is sent in the form with terms, which needs protocol version 6.
     #[must_use]
     pub const fn has_terms(&self) -> bool {
         self.has_terms

@@ -59,7 +59,7 @@ impl Client {
                 return Err(Box::pin(self.compliance().naming_rule(request, error, deadline)).await);
             }
         };
-        // `submit` has checked a fresh receipt already. That of an exchange does not name the other end.
+        // `submit` has verified a new receipt, but that of an exchange does not name the other party.
         let is_checked = fresh == Some(done.outcome)
             && request.terms().purpose.exchange().is_none()
             && done.outcome.receipt.link() == request.terms().link(done.id);
@@ -146,14 +146,14 @@ impl Client {
         }
     }
 
-    /// The id and the outcome of the submission that counts, given the outcome of the last one.
+    /// Finds the id and outcome of the original submission, since `last` may be a retry's result.
     async fn first_submission(
         &self,
         request: &Request,
         last: ItemResult,
     ) -> Result<(PaymentId, ItemResult), AskError> {
         let (payment, receipt) = (request.sent(), last.as_ref().ok().map(|it| it.receipt));
-        // After these, the chain has not told of an earlier submission.
+        // These results do not tell whether an earlier submission executed.
         if receipt.is_none_or(|it| {
             matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey | OutcomeCode::Moved)
                 || it.code == OutcomeCode::FromFuture && request.terms().key.is_some()
@@ -176,10 +176,10 @@ impl Client {
             return Ok((payment.id, last));
         };
         // If the key has expired just now, the outcome still stands. An error would invite a
-        // repetition, which would pay again.
+        // retry, which would pay again.
         let kept = self.kept_key(Key(key), payment.debit, payment.credit).await?;
         let id = kept.map_or(payment.id, |kept| kept.id);
-        // A key that has moved tells the outcome, but not where it is recorded.
+        // An idempotency key that has migrated to another chain keeps the outcome, but not its position.
         if kept.is_some_and(|kept| kept.position.is_none())
             && let Some(first) = self.status_with_terms(request).await?.verdict.outcome()
         {
@@ -213,14 +213,14 @@ impl Client {
         loop {
             let report = self.plain_status(payment).await?;
             if let Some(earlier) = report.verdict.outcome() {
-                // With a link, the same record was part of a split or had other terms.
+                // A link shows that the earlier payment had terms, such as a split, so it is not this one.
                 return Ok(match earlier.receipt.link() {
                     None => replay(earlier),
                     Some(_) => Outcome { receipt: id_reused(), ..refusal },
                 });
             }
-            // After the window a chain no longer compares contents. The same order with another
-            // amount must not read as unpaid.
+            // A chain does not compare the contents of expired ids. A retry with another amount
+            // must not be reported as unpaid.
             if report.others.iter().any(|other| other.debit == payment.debit) {
                 return Ok(Outcome { receipt: id_reused(), ..refusal });
             }
@@ -259,7 +259,7 @@ fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
     !is_remembered(code) && !matches!(code, OutcomeCode::FromFuture | OutcomeCode::IdReused)
 }
 
-/// A refusal keeps its own receipt, whose detail tells the reason.
+/// Presents an earlier outcome as a replay. A refusal keeps its receipt, which tells the reason.
 fn replay(first: &LocatedOutcome) -> Outcome {
     let receipt = match first.receipt.code {
         code if code.is_refused() => first.receipt,
@@ -272,7 +272,7 @@ const fn id_reused() -> Receipt {
     Receipt::refused(OutcomeCode::IdReused, Amount::ZERO)
 }
 
-/// A router that cannot sign still reads. So the chain can tell whether an earlier call has paid.
+/// Treats a router's failure to sign as a refusal, so that the chain is asked for an earlier outcome.
 fn refused_if_unsigned(error: ItemError) -> ItemError {
     match &error {
         ItemError::Unanswered { last, .. } if error.is_unsigned() => {

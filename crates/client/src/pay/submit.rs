@@ -1,8 +1,7 @@
-//! Submits requests, operations and batches, and repeats them until every item has a definite
-//! answer.
+//! Submits requests, operations and batches, and retries until every item has a definite answer.
 //!
 //! - An item is always repeated under its own id. A chain answers a repeated id with the first
-//!   outcome, so a repetition never pays twice.
+//!   outcome, so a retry never pays twice.
 //! - If the router is overloaded, the client waits as long as the router says, plus a random time.
 //!   If the connection is lost or the outcome is unknown, it goes on with the next router.
 //! - Items without an answer are submitted again before later ones. So on each chain the payments
@@ -60,8 +59,8 @@ impl Client {
     /// [`HEADROOM_WAIT`](crate::HEADROOM_WAIT), and as long as others of the call get through. Then its
     /// code is `no_headroom`, and its id and key are still free. See [`Client::on_no_headroom`].
     ///
-    /// On a Byzantine-tolerant chain a refusal whose cause can pass, such as that or `unauthorized`, is
-    /// `Unanswered` instead. [`Client::submit_with_causes`] tells the cause.
+    /// On a BFT chain, a temporary refusal such as `no_headroom` or `unauthorized` is `Unanswered`
+    /// instead. [`Client::submit_with_causes`] tells the cause.
     ///
     /// The requests of one payer execute in the order given, if all of them
     /// [have terms](crate::Request::has_terms) or none has. Otherwise those without terms go first,
@@ -110,7 +109,7 @@ impl Client {
         }
     }
 
-    /// All requests have terms, or none has.
+    /// Submits requests of one wire format: either all have terms, or none has.
     fn submit_one_form(
         &self,
         requests: &[impl Submittable],

@@ -69,8 +69,8 @@ impl OldestUndelivered {
     }
 }
 
-/// Notices a replica of the source that draws a channel out. Its deliveries are genuine, and each
-/// comes just in time, but they are old or short.
+/// Detects a source replica that slows a channel down. Its deliveries are genuine and beat the
+/// timeout, but they are stale or incomplete.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SlowSource {
     late_since: Option<TimeMs>,
@@ -79,7 +79,7 @@ pub struct SlowSource {
 impl SlowSource {
     /// A delivery is late if its first message is older, or if it leaves out messages of its header.
     const AGE_MS_MAX: u64 = 1_000;
-    /// An honest replica with a backlog is late too, and the next one may be down.
+    /// How long lateness is tolerated: an honest replica with a backlog is late too.
     const LATE_MS_MAX: u64 = 10_000;
 
     /// Returns whether to ask the next replica from now on.

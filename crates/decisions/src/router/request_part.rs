@@ -35,7 +35,7 @@ pub struct RequestPart {
     pub payments: Vec<PaymentRecord>,
     /// Each names its payment by the index in `payments`.
     pub owner_signatures: Vec<OwnerSignature>,
-    /// The same.
+    /// Each names its payment by the index in `payments`.
     pub terms: Vec<PaymentTerms>,
 }
 
@@ -65,7 +65,7 @@ impl RequestPart {
         self.terms.iter().any(|entry| entry.terms.has_key_alias())
     }
 
-    /// Only for a chain that keeps no keys. Others need [`crate::key_aliases::remove`].
+    /// Call this only if the chain keeps no idempotency keys. Otherwise use [`crate::key_aliases::remove`].
     pub fn remove_key_aliases(&mut self) {
         self.terms.iter_mut().for_each(|entry| entry.terms.remove_key_alias());
     }
@@ -89,7 +89,7 @@ pub struct RoutedPart {
 }
 
 impl QueueId {
-    /// The queue for everything that `account` pays, and for all operations on it.
+    /// The queue permanentlyything that `account` pays, and for all operations on it.
     /// `queues_per_chain` is the number of queues of the chain.
     #[must_use]
     pub fn of(chain: ChainId, account: AccountId, queues_per_chain: NonZero<u8>) -> Self {

@@ -1,4 +1,4 @@
-//! Step 4 of a payment's path: splits a request into one part for each batch queue, and collects
+//! Step 4 in the router: splits a request into one part for each batch queue, and collects
 //! the results in the order of the request.
 //!
 //! Items that a chain refuses as `moved` get new parts from [`super::redirects`].
@@ -35,7 +35,7 @@ enum Items {
 #[derive(Debug)]
 pub struct SplitRequest {
     items: Items,
-    /// Batch queues of each chain.
+    /// How many batch queues each chain has.
     queues_per_chain: NonZero<u8>,
     /// Expected number of items in one part. New parts reserve memory for as many.
     part_size: usize,
@@ -87,7 +87,7 @@ impl SplitRequest {
         self.handle_results(items, outcomes.into_iter().map(Ok));
     }
 
-    /// As [`SplitRequest::handle_outcomes`], if some items may have errors.
+    /// As [`SplitRequest::handle_outcomes`], but single items can have errors.
     pub fn handle_results(
         &mut self,
         items: &[usize],

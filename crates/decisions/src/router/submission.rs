@@ -1,4 +1,4 @@
-//! Gets believable receipts for one batch from validators that may lie.
+//! Gets verified receipts for one batch from validators that may be Byzantine.
 //!
 //! The batch goes to the proposer first. If that brings no receipts in time, it goes to all
 //! validators as a *watched* batch, and they replace a proposer that leaves it out. No error of one
@@ -18,27 +18,27 @@ use tributary_wire::witness::EngineStage;
 
 use super::proved_batch::{ChainView, ProvedBatch, ReplyError};
 
-/// The proposer has this many times as long as a batch usually takes, within the next two limits. So
-/// a busy chain is not sent every batch several times.
+/// The proposer's timeout is this multiple of a batch's usual latency, within the next two limits.
+/// So a busy chain is not sent every batch several times.
 const PATIENCE_FACTOR: u32 = 4;
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 const PATIENCE_MAX: Duration = Duration::from_secs(1);
 /// A request without a reply is sent again after this time.
 const REPLY_WAIT: Duration = Duration::from_secs(4);
-/// After an error, a validator is left alone for a quarter of the time so far, within these limits.
+/// After an error, a validator's backoff is a quarter of the elapsed time, within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
-/// A full queue names at most this time to retry, and may have room sooner. A quota names longer ones.
+/// A retry delay up to this means a full queue, which may drain sooner. A longer one means a quota.
 const FULL_QUEUE_WAIT_MAX: Duration = Duration::from_millis(100);
 /// A quota may be raised meanwhile, so a validator is asked again after this time at the latest.
 const QUOTA_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// A validator's words are cut to this length, because every item of the batch gets a copy.
+/// A validator's error is cut to this length, because every item of the batch gets a copy.
 const REASON_CHARS_MAX: usize = 200;
 
-/// What the batches of a chain have taught a router so far.
+/// The height and latency that a router has seen in a chain's earlier batches.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct BatchHistory {
-    /// The highest block with believed receipts, and its epoch.
+    /// The highest block with verified receipts, and its epoch.
     newest: (Option<ShortId>, BlockHeight),
     usual_time: Duration,
 }
@@ -46,9 +46,9 @@ pub struct BatchHistory {
 /// A request to one validator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ask {
-    /// `SubmitProved`, with its `watch_above`.
+    /// Send `SubmitProved`, with this height as its `watch_above`.
     Submit(Option<BlockHeight>),
-    /// `ConfirmBatch`.
+    /// Send `ConfirmBatch` for the batch at this position.
     Confirm(Position),
 }
 
@@ -65,7 +65,7 @@ pub enum Step {
 #[derive(Debug)]
 pub struct Submission {
     batch: Arc<Batch>,
-    /// Only confirmations need it, so it is computed for the first one.
+    /// The batch's hash and signature, computed when the first confirmation needs them.
     identity: Option<(Hash, Signature)>,
     before: BatchHistory,
     time_limit: Duration,
@@ -73,14 +73,14 @@ pub struct Submission {
     watch_at: Duration,
     /// When a validator may next get the batch (`None`), or the question about a position.
     due: BTreeMap<(u16, Option<Position>), Duration>,
-    /// By the validator that sent the proof first. So each can add only one.
+    /// Proofs by the validator that sent them first, so that each validator can add only one.
     proved: BTreeMap<u16, ProvedBatch>,
     refusals: BTreeMap<u16, String>,
     last_error: Option<String>,
 }
 
 impl BatchHistory {
-    /// A restore uses heights again.
+    /// The highest verified height. It is 0 in a new epoch, because a restore reuses heights.
     fn height(&self, view: ChainView<'_>) -> BlockHeight {
         let (epoch, height) = self.newest;
         if epoch == view.committee.epochs.present() { height } else { BlockHeight::new(0) }
@@ -210,7 +210,7 @@ impl Submission {
             NodeError::Refused(_) | NodeError::RefusedFor(_) | NodeError::Forbidden(_) => {
                 self.refusals.insert(validator, reason);
             }
-            // It would take as long, and fail again.
+            // A retry at this validator would take as long, and fail again.
             NodeError::NotCompared => _ = self.due.insert((validator, None), Duration::MAX),
             NodeError::NotLeader { .. }
             | NodeError::UnknownChain(_)
@@ -245,7 +245,7 @@ impl Submission {
         let submitted = self.proved.remove(&prover)?.finish(view.committee);
         history.newest =
             (view.committee.epochs.present(), history.height(view).max(submitted.height));
-        // A proposer that keeps silent must not earn patience.
+        // Only the proposer's own replies count, so that silence cannot lengthen its timeout.
         if self.first_asked == Some(prover) {
             history.usual_time = (history.usual_time * 3 + now.min(PATIENCE_MAX)) / 4;
         }
@@ -277,7 +277,7 @@ impl Submission {
     }
 }
 
-/// How long a validator is left alone. The others are asked as before, so a liar gains no time by it.
+/// The backoff for one validator. Others are still asked, so a Byzantine one cannot stall the batch.
 fn pause_after(reply: &NodeReply, now: Duration) -> Duration {
     let usual = (now / 4).clamp(PAUSE_MIN, PAUSE_MAX);
     let NodeReply::Error(NodeError::Overloaded { retry_after_ms }) = reply else { return usual };

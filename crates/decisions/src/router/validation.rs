@@ -1,4 +1,4 @@
-//! Step 3 of a payment's path: checks the form of each payment and operation, and finds its chain.
+//! Step 3 in the router: checks the form of each payment and operation, and finds its chain.
 //!
 //! The router refuses only what no chain could read or own: a record that does not parse, an
 //! account that belongs to no chain, an operation on the wrong class of account. Whether a payment

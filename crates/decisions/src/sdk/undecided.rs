@@ -43,7 +43,7 @@ pub struct Undecided {
     first_open: usize,
     /// See [`Undecided::refused_in_doubt`].
     refused_in_doubt: Vec<(usize, OutcomeCode)>,
-    /// The refusals for headroom of the last round. `None` if such a refusal decides its item.
+    /// The last round's `no_headroom` refusals, to be retried. `None` if they are not retried.
     postponed: Option<Vec<(usize, Outcome)>>,
     remembered: usize,
 }
@@ -57,7 +57,7 @@ enum Item {
         /// The result if no later attempt gets an outcome: a refusal that left the id free. Boxed
         /// because it is rare.
         fallback: Option<Box<Outcome>>,
-        /// That of the last attempt.
+        /// The temporary cause for which the last attempt was refused.
         passing_cause: Option<Box<NotFinal>>,
     },
     Decided(ResultWithCause),
@@ -195,7 +195,7 @@ impl Undecided {
         without_causes(self.finish_with_causes())
     }
 
-    /// As [`Undecided::finish`], with the causes that can pass.
+    /// As [`Undecided::finish`], but errors include their temporary cause.
     pub fn finish_with_causes(self) -> Vec<ResultWithCause> {
         self.items.into_iter().map(Item::into_result).collect()
     }
@@ -224,7 +224,7 @@ impl Undecided {
         outcome.receipt.code == OutcomeCode::FromFuture && self.times[index] <= now
     }
 
-    /// Leaves an item undecided after a refusal whose cause can pass.
+    /// Leaves an item undecided after a temporary refusal, so that it is retried.
     fn repeat_after(&mut self, index: usize, refused: Outcome, reason: &str) {
         self.leave_open(index, reason.to_owned(), false);
         if let Item::Open { fallback, .. } = &mut self.items[index] {

@@ -158,8 +158,8 @@ pub fn judge(
     known.retain(|it| !it.is_stray(answers, routes, id.time().plus_ms(window_back_ms)));
     let is_wanted =
         |known: &&KnownOutcome| wanted.is_none_or(|it| known.found.payment == Some(*it));
-    // A payer may have moved since. So ranks decide only among the outcomes of one content. And its
-    // present chain may have refused, for wrong terms, what its former chain has executed.
+    // Ranks compare only outcomes of the same content, because the payer may have migrated. An execution
+    // beats a refusal: the new chain may have refused, for wrong terms, what the old one executed.
     let decides = |it: &&KnownOutcome| {
         let mut same = known.iter().filter(|other| other.found.payment == it.found.payment);
         let code = |of: &KnownOutcome| of.found.receipt.code;

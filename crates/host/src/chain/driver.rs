@@ -54,11 +54,11 @@ const MEASURE_INTERVAL_MS: u64 = 100;
 /// The queues that lead to a chain.
 #[derive(Debug, Clone)]
 pub struct Queues {
-    /// From log, archive and network.
+    /// Results of work that the log, the archive and the network have finished.
     pub completions: Receiver<Completion>,
-    /// From other validators.
+    /// Messages from other validators.
     pub peers: Receiver<PeerInput>,
-    /// From the server.
+    /// Requests from the node's server.
     pub requests: Receiver<Request>,
     /// From maintenance: the log's files take too much space. Holds at most one signal.
     pub space_wanted: Receiver<()>,
@@ -68,30 +68,27 @@ pub struct Queues {
 pub struct Outputs {
     /// For log writes that the chain makes itself.
     pub log: Arc<SharedLog>,
-    /// To the log's thread.
     pub log_jobs: Sender<LogJob>,
-    /// To the archive's thread.
     pub archive: Sender<ArchiveJob>,
-    /// Back to the chain; cloned into jobs.
+    /// Each job gets a clone, through which it reports its completion to the chain.
     pub completed: Sender<Completion>,
-    /// To other validators.
     pub network: PeerNetwork,
     pub snapshots: Snapshots,
     pub key: ChainKey,
-    /// To readers of blocks.
+    /// Makes executed blocks available to readers.
     pub reader: Arc<BlockReader>,
-    /// To the backfill.
+    /// Tells the backfill task which blocks the archive lacks.
     pub missing: Arc<MissingBlocks>,
     /// To the tasks that read sealed pages.
     pub sealed: SealedJobs,
     pub published: Arc<Published>,
-    /// To relays' requests and to proofs.
+    /// Publishes the newest certified header, from which deliveries and proofs are built.
     pub certified: watch::Sender<Option<Arc<CertifiedView>>>,
     /// Where refused messages of peers are noted.
     pub refusals: Arc<Refusals>,
-    /// To the backfill.
+    /// Shares the chain's validator sets with the backfill task.
     pub validator_sets: ValidatorSets,
-    /// Records whether the replica's disk was lost.
+    /// The folder that records whether the replica's disk was lost.
     pub data_dir: PathBuf,
     pub drain: Arc<Drain>,
     pub evidence: EvidenceFile,
@@ -113,7 +110,7 @@ impl Queues {
 /// Why a chain's thread cannot go on.
 #[derive(Debug, Error)]
 pub enum ChainFault {
-    /// The replica stopped for ever; the message has the evidence.
+    /// The replica stopped permanently; the message has the evidence.
     #[error("chain {chain}: {fatality}")]
     Stopped { chain: ChainId, fatality: Fatality },
     /// The log failed in a write that the chain made itself.
@@ -123,7 +120,7 @@ pub enum ChainFault {
 
 /// Why a chain does nothing more.
 pub(super) enum End {
-    /// The replica stopped for ever.
+    /// The replica stopped permanently.
     Fatal(Fatality),
     /// The log failed.
     Storage(StorageFault),
@@ -149,7 +146,7 @@ pub struct ChainDriver {
     /// A whole state that is being saved: its raft index and its header. It may be one that
     /// was received.
     pub(super) saving: Option<(u64, Header)>,
-    /// Whether an input runs inline now.
+    /// Whether an input is being handled inline, on its sender's thread instead of the chain's.
     pub(super) is_inline_run: bool,
     /// An effect that an inline run left to the chain's own thread.
     pub(super) left_effect: Option<Effect>,
@@ -239,7 +236,7 @@ impl ChainDriver {
         Ok((self.progress == Progress::Idle).then_some(max_wait))
     }
 
-    /// Stops in order: finishes what is under way, hands leadership over, saves a checkpoint.
+    /// Stops in order: finishes what is in flight, hands leadership over, saves a checkpoint.
     /// Callers that still wait afterwards are told that the outcome is unknown.
     pub(super) fn leave(&mut self) -> Result<(), End> {
         self.replica.handle_resign();
@@ -249,7 +246,7 @@ impl ChainDriver {
             // Without a quorum nothing is finished, and no other replica takes over.
             (driver.waiting.is_empty() && has_handed_over) || !driver.replica.can_reach_quorum()
         })?;
-        // More messages of peers would be more to save. Requests are refused at once.
+        // Ignore peers from now on, since their messages would add state to save.
         self.queues.peers = never();
         self.replica.handle_checkpoint_wanted();
         self.work_until(CHECKPOINT_WAIT_MS_MAX, |driver| driver.replica.is_checkpointed())?;

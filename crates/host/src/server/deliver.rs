@@ -1,5 +1,5 @@
-//! Executes deliveries. Each is one request to the chain; the replica's inbox checks it before
-//! consensus sees it.
+//! Executes deliveries, in which relays bring another chain's messages. The replica checks each
+//! against its inbox before consensus sees it.
 
 use tributary_chain::{Delivery, Header};
 use tributary_ledger::Genesis;
@@ -43,7 +43,8 @@ pub async fn deliver(
     Ok(results)
 }
 
-/// The ledger of an added chain cannot tell a lost block before the HF chain's first message.
+/// Refuses a block that a restore has lost. An added chain's ledger cannot detect that until the HF
+/// chain's first message.
 fn check_epoch(published: &Published, header: &Header) -> Result<(), NodeError> {
     match (published.epochs(), published.epochs_of_hf_chain.get()) {
         (Some(_), _) => Ok(()),

@@ -41,8 +41,9 @@ impl Admission {
         Self { cluster, signatures, in_progress, duplicates: DuplicateCheck::new(batches_max) }
     }
 
-    /// Verifies and executes a batch. Returns its receipts as the block has them, and the indexes for
-    /// [`Submitted::with_reused`]. `peer` must be a router of the batch's institution, whose quota it spends.
+    /// Verifies and executes a batch. Returns the block's receipts, and the indexes of reused ids
+    /// for [`Submitted::with_reused`]. `peer` must be a router of the batch's institution, whose
+    /// quota it spends.
     pub async fn submit(
         &self,
         peer: &Arc<Identity>,

@@ -1,4 +1,4 @@
-//! The requests with which routers and relays get something executed.
+//! Handles a node's write requests: batches from routers, and deliveries from relays.
 
 use std::sync::Arc;
 
