@@ -1,4 +1,4 @@
-//! What a gateway accepts at most. docs/integrate/http-api.md lists these for users.
+//! What a gateway accepts at most. docs/reference/limits.md lists these for users.
 
 use std::time::Duration;
 

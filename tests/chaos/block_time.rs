@@ -1,8 +1,9 @@
 //! When a chain may refuse a new id for its time.
 //!
 //! The clocks of clients are correct, and clients do not repeat old ids. So no id may be `expired`.
-//! ADR 4 allows `from_future` in one case: block time stands still while one validator is away and
+//! `from_future` is allowed in one case: block time stands still while one validator is away and
 //! the clock of another is behind, and after a minute of that the chain refuses new ids.
+//! See docs/internals/design/ledger.md#time-and-payment-ids.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ struct Standstill {
     until: Micros,
 }
 
-/// A text for each refusal that ADR 4 does not allow.
+/// A text for each refusal that the rule above does not allow.
 pub fn check(history: &History) -> Vec<String> {
     let expired = Answer::Refused(OutcomeCode::Expired.to_string());
     let expired = history.submissions.iter().filter(|one| one.answer == expired);

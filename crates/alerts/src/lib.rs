@@ -4,7 +4,7 @@
 //! observer: payments ──▶ window ──▶ patterns ──▶ journal ──▶ store ──▶ gateway: inbox ──▶ database
 //! ```
 //!
-//! [`Detectors`] have no IO and no clock. The reasons for the design are in docs/adr/45-alerts.md.
+//! [`Detectors`] have no IO and no clock. The design is in docs/internals/design/compliance.md#aml-alerts.
 
 mod alert;
 

@@ -2,7 +2,7 @@
 //!
 //! A program has one global allocator, but the roles need different ones: nodes need glibc's with
 //! huge pages, and the router and the load generator are faster with mimalloc
-//! (docs/PERFORMANCE.md). So the program's arguments decide, before `main` and for good.
+//! (docs/internals/profiling.md). So the program's arguments decide, before `main` and for good.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::path::Path;

@@ -7,7 +7,7 @@
 //!
 //! Every header after a cut has the id of its epoch in the first bytes of
 //! [`Header::body_root`]. The id contains a random number, so no lost header has it, not even one
-//! from an earlier restore of the same backup. The reasons are in docs/adr/26-epochs.md.
+//! from an earlier restore of the same backup. The reasons are in docs/internals/design/recovery.md#epochs.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,7 +1,7 @@
 //! Policies: named tables of rules about payments, with versions that never change.
 //!
 //! A table has integers, no loops and no errors, so old blocks replay under every later program. The reasons are
-//! in docs/adr/43-policies.md.
+//! in docs/internals/design/compliance.md#policies.
 //!
 //! | module | |
 //! | --- | --- |

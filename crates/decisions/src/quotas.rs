@@ -1,4 +1,4 @@
-//! Which batches a validator admits under the quotas of its chain. The design is in docs/QUOTAS.md.
+//! Which batches a validator admits under the quotas of its chain. The design is in docs/consortium/quotas.md.
 //!
 //! A quota is applied only where a router's batch enters a validator. A batch that one validator has
 //! admitted is never refused by another. So under BFT no honest proposer omits what an honest validator

@@ -21,7 +21,7 @@
 //! | [`observed`] | the handle of readers |
 //! | [`server`] | answers front-ends in the protocol of routers |
 //!
-//! The reasons are in docs/adr/39-observer.md.
+//! The reasons are in docs/internals/design/observer.md#full-observer.
 
 mod alarm;
 mod executor;

@@ -4,7 +4,8 @@
 //! sdn.csv, alt.csv ──▶ list ──▶ name ──▶ index ──▶ score ──▶ matches
 //! ```
 //!
-//! Scores are integers, so every machine finds the same matches. docs/SCREENING.md has the measured errors.
+//! Scores are integers, so every machine finds the same matches.
+//! docs/compliance/sanctions.md has the measured errors.
 
 mod list;
 mod name;

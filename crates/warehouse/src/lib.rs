@@ -6,7 +6,7 @@
 //!
 //! A [`Writer`] adds to a warehouse, a [`Warehouse`] tells what it has, and [`verify()`] checks it against
 //! the genesis. Queries need none of them: any engine that reads Parquet can read a [`Table`]'s folder.
-//! Every call blocks. The reasons for the design are in docs/adr/40-warehouse.md.
+//! Every call blocks. The reasons for the design are in docs/internals/design/observer.md#warehouse.
 //!
 //! | folder | what it holds |
 //! | --- | --- |

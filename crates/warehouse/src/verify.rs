@@ -6,8 +6,8 @@
 //! ```
 //!
 //! The manifest's hashes find damage. They stop no forger, who can compute them again. So every row is
-//! also derived again from what the validators have signed. docs/adr/40-warehouse.md lists what that
-//! cannot find.
+//! also derived again from what the validators have signed. docs/internals/design/observer.md#warehouse
+//! lists what that cannot find.
 
 mod chains;
 mod cursor;

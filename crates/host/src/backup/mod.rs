@@ -16,7 +16,7 @@
 //! | [`new_data`] | their database, while it is filled |
 //! | [`repack`](mod@repack) | makes the packs that a store of old blocks lacks |
 //!
-//! The reasons are in docs/adr/25-backup.md.
+//! The reasons are in docs/internals/design/recovery.md#backup.
 
 mod blocks;
 mod checkpoints;
