@@ -29,7 +29,7 @@ impl Joiner {
         &self,
         client: &Client,
         item: Request,
-        under_way: usize,
+        in_flight: usize,
     ) -> impl Future<Output = ResultWithCause> + use<> {
         let chain = client.chain_for(item.payment());
         let (key, (sender, result)) = ((chain, client.deadline()), oneshot::channel());
@@ -37,7 +37,7 @@ impl Joiner {
         let (items, senders) = groups.entry(key).or_insert_with(|| {
             let (groups, client) = (Arc::clone(&self.0), client.clone());
             tokio::spawn(async move {
-                tokio::time::sleep(join_time(under_way)).await;
+                tokio::time::sleep(join_time(in_flight)).await;
                 let group = groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
                 submit_group(&client, group.unwrap_or_default()).await;
             });
@@ -81,6 +81,6 @@ async fn submit_group(client: &Client, (items, senders): Group) {
     }
 }
 
-fn join_time(under_way: usize) -> Duration {
-    JOIN_TIME_EACH.saturating_mul(u32::try_from(under_way).unwrap_or(u32::MAX)).min(JOIN_TIME_MAX)
+fn join_time(in_flight: usize) -> Duration {
+    JOIN_TIME_EACH.saturating_mul(u32::try_from(in_flight).unwrap_or(u32::MAX)).min(JOIN_TIME_MAX)
 }

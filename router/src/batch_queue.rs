@@ -97,7 +97,7 @@ pub struct BatchSender {
     has_version_8: bool,
     /// Whether the chain is known to support aliases of idempotency keys.
     takes_key_aliases: bool,
-    under_way: JoinSet<FinishedBatch>,
+    in_flight: JoinSet<FinishedBatch>,
     earlier: EarlierBatches,
     /// The latency of the last executed batch.
     last_took: Duration,
@@ -159,7 +159,7 @@ impl BatchQueue {
             takes_terms: false,
             has_version_8: false,
             takes_key_aliases: false,
-            under_way: JoinSet::new(),
+            in_flight: JoinSet::new(),
             earlier: EarlierBatches::default(),
             last_took: Duration::ZERO,
             last_sent: Instant::now(),
@@ -234,9 +234,9 @@ impl BatchSender {
 
     /// Learns from finished batches, and waits until at most `left` are in flight.
     async fn collect_results(&mut self, left: usize) {
-        while let Some(finished) = match self.under_way.len() > left {
-            true => self.under_way.join_next().await,
-            false => self.under_way.try_join_next(),
+        while let Some(finished) = match self.in_flight.len() > left {
+            true => self.in_flight.join_next().await,
+            false => self.in_flight.try_join_next(),
         } {
             match finished {
                 Ok(batch) => self.learn_from(&batch),
@@ -278,7 +278,7 @@ impl BatchSender {
         }
         let (chain, gauge, capacity) =
             (Arc::clone(&self.chain), self.gauge.clone(), self.capacity.clone());
-        self.under_way.spawn(async move {
+        self.in_flight.spawn(async move {
             let (has_terms, needs_version_8) =
                 (!batch.terms.is_empty(), terms::need_version_8(&batch.terms));
             let result = chain.submit_after(batch, earlier, aliases).await;
@@ -494,7 +494,7 @@ mod tests {
     }
 
     #[test]
-    fn only_distance_puts_several_batches_under_way_and_load_spaces_them() {
+    fn only_distance_puts_several_batches_in_flight_and_load_spaces_them() {
         let ms = Duration::from_millis;
         assert_eq!(interval(ms(7), ms(100)), None);
         assert_eq!(interval(ms(20), ms(0)), Some(ms(4)));
