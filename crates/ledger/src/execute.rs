@@ -13,6 +13,7 @@
 //! move the money.
 
 pub(crate) mod block;
+pub(crate) mod entry;
 pub(crate) mod movement;
 mod once;
 pub(crate) mod operation;
@@ -28,14 +29,13 @@ use tributary_chain::{
 use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt, TimeMs};
 
 use crate::execute::block::{Block, block_time};
-use crate::execute::movement::Movement;
 use crate::execute::owners::{
     BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier,
 };
 use crate::execute::payment::{PaymentContext, PaymentSignature, moved};
 use crate::ledger::{BlockResult, ChainState, Ledger};
 use crate::outcome::{Subject, receipts_root};
-use crate::refusal::{Refusal, RuleBroken};
+use crate::refusal::RuleBroken;
 use crate::resharding::{Item, ShapeMessage};
 use crate::state::id_window::{Fingerprint, Fingerprints};
 
@@ -318,34 +318,5 @@ impl Ledger {
             }
             Ok(moved(OutcomeCode::Committed, Position::NONE, Position::NONE))
         })
-    }
-
-    fn run_payment(
-        &mut self,
-        block: &mut Block,
-        context: &PaymentContext<'_>,
-        content: Fingerprint,
-    ) -> Receipt {
-        let item = || Some(Item::payment(context.payment, content, context.institution));
-        self.once(block, context.payment.id, content, item, |this, block| this.pay(block, context))
-    }
-
-    #[inline(always)]
-    pub(crate) fn pay(
-        &mut self,
-        block: &mut Block,
-        context: &PaymentContext<'_>,
-    ) -> Result<Receipt, Refusal> {
-        let core = &mut self.core;
-        core.check_turn(context)?;
-        match (Movement::of(context.payment)?, &mut self.chain_state) {
-            (Movement::User(movement), ChainState::User(user)) => {
-                user.pay(core, block, movement, context)
-            }
-            (Movement::Hf(movement), ChainState::Hf(hf)) => {
-                hf.pay(core, block.time, movement, context)
-            }
-            _ => Err(OutcomeCode::WrongChain.into()),
-        }
     }
 }

@@ -31,7 +31,7 @@ const CHECKED: &str = "each account is in one leg, and all legs were checked";
 
 impl UserChain {
     /// `is_proved` tells whether the proof of a refunded exchange holds.
-    pub(super) fn exchange(
+    pub(crate) fn exchange(
         &mut self,
         core: &mut Core,
         block: &mut Block,

@@ -122,7 +122,7 @@ impl Payers {
 }
 
 impl UserChain {
-    pub(super) fn hold(
+    pub(crate) fn hold(
         &mut self,
         core: &mut Core,
         block: &mut Block,
@@ -165,7 +165,7 @@ impl UserChain {
     }
 
     /// Needs no signature of the owner, who signed the hold. The policies were applied to the hold too.
-    pub(super) fn capture(
+    pub(crate) fn capture(
         &mut self,
         core: &mut Core,
         block: &mut Block,
@@ -230,7 +230,7 @@ impl Core {
     }
 
     /// Works whatever the status of the accounts is.
-    pub(super) fn void(
+    pub(crate) fn void(
         &mut self,
         block: &Block,
         context: &PaymentContext<'_>,
@@ -301,7 +301,7 @@ impl Core {
     }
 
     /// The hold that a capture or void names. It must be between the same accounts.
-    pub(super) fn open_hold(
+    pub(crate) fn open_hold(
         &self,
         block: &Block,
         context: &PaymentContext<'_>,

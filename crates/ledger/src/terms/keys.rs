@@ -108,7 +108,7 @@ impl KeyScope {
         routing_account(self.debit, self.credit)
     }
 
-    pub(super) fn of(context: &PaymentContext<'_>, terms: &Terms, hash: u128) -> Self {
+    pub(crate) fn of(context: &PaymentContext<'_>, terms: &Terms, hash: u128) -> Self {
         let (debit, credit) = terms.parties(context.payment);
         Self { institution: context.institution, debit, credit, hash }
     }
@@ -143,7 +143,7 @@ impl KeptKey {
     }
 
     /// The answer to a later payment with this key.
-    pub(super) fn answer_to(&self, later_content: u128) -> Result<Receipt, Refusal> {
+    pub(crate) fn answer_to(&self, later_content: u128) -> Result<Receipt, Refusal> {
         if later_content != self.content {
             return Err(OutcomeCode::KeyReused.into());
         }
@@ -222,7 +222,7 @@ impl Core {
     ///
     /// The chain can keep both, from before version 8 of the rules or from a caller that sends no
     /// alias. Each then answers for its own payment.
-    pub(super) fn first_use(
+    pub(crate) fn first_use(
         &self,
         own: &KeptKey,
         terms: &Terms,
@@ -249,7 +249,7 @@ impl Core {
     /// # Errors
     /// `from_future`. The window cannot keep such an id, so the key's answer would not be final.
     #[inline(never)]
-    pub(super) fn retire_id_beyond(
+    pub(crate) fn retire_id_beyond(
         &mut self,
         until: TimeMs,
         item: &Item,
@@ -271,7 +271,7 @@ impl Core {
     }
 
     /// The entry for a payment's key, if the payment commits. It outlives the payment's id.
-    pub(super) fn key_to_keep(
+    pub(crate) fn key_to_keep(
         &self,
         scope: &KeyScope,
         key: CallerKey,
@@ -293,7 +293,7 @@ impl Core {
         }
     }
 
-    pub(super) fn check_new_key(&self, key: CallerKey, kept: &KeptKey) -> Result<(), Refusal> {
+    pub(crate) fn check_new_key(&self, key: CallerKey, kept: &KeptKey) -> Result<(), Refusal> {
         let limits = self.rules.limits();
         if key.keep_ms > limits.key_ms_max {
             return Err(Refusal::too_long(limits.key_ms_max));

@@ -119,7 +119,7 @@ impl Record for RefundedPayment {
 }
 
 impl UserChain {
-    pub(super) fn refund(
+    pub(crate) fn refund(
         &mut self,
         core: &mut Core,
         block: &mut Block,

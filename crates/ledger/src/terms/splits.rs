@@ -20,7 +20,7 @@ use crate::user::UserChain;
 type Credit = (u32, Counters);
 
 impl UserChain {
-    pub(super) fn split(
+    pub(crate) fn split(
         &mut self,
         core: &mut Core,
         block: &mut Block,

@@ -67,7 +67,7 @@ impl TermsState {
     }
 
     /// Keeps the key of a payment that was executed, and what its final outcome must update.
-    pub(super) fn remember(
+    pub(crate) fn remember(
         &mut self,
         id: PaymentId,
         key: Option<KeptKey>,
