@@ -26,7 +26,7 @@ use crate::state::Core;
 impl Core {
     /// Whether the chain's rules have all that these terms ask for.
     #[inline]
-    pub(crate) fn knows(&self, terms: &Terms) -> bool {
+    pub(crate) fn supports_terms(&self, terms: &Terms) -> bool {
         let version = &self.rules.version;
         version.has_terms
             && (version.has_key_aliases || !terms.has_key_alias())

@@ -62,7 +62,7 @@ impl Tally {
 impl Core {
     /// For a payment that commits now, and neither issues nor redeems.
     #[inline(always)]
-    pub(crate) fn clear(&mut self, payment: &Payment) -> Result<(), Refusal> {
+    pub(crate) fn take_headroom(&mut self, payment: &Payment) -> Result<(), Refusal> {
         let Some(flow) = Flow::of(payment) else { return Ok(()) };
         if !self.rules.version.has_clearing {
             return self.check_uncounted(flow);
@@ -76,35 +76,35 @@ impl Core {
         Ok(())
     }
 
-    /// As [`Core::clear`], for any kind of payment.
-    pub(crate) fn clear_with_supply(&mut self, payment: &Payment) -> Result<(), Refusal> {
+    /// As [`Core::take_headroom`], for any kind of payment.
+    pub(crate) fn take_headroom_and_supply(&mut self, payment: &Payment) -> Result<(), Refusal> {
         let (asset, amount) = (payment.asset, signed(payment.amount));
         match (payment.kind, self.tallies.scheme(asset).and_then(|it| it.backing.issuer())) {
             (PaymentKind::Issue, Some(issuer)) => {
                 ensure(payment.debit.institution() == issuer, OutcomeCode::Unauthorized)?;
                 self.check_share(payment, None, amount)?;
-                self.clear(payment)?;
+                self.take_headroom(payment)?;
                 self.tallies.change(asset, None).pay(amount);
             }
             (PaymentKind::Redeem, Some(issuer)) => {
                 ensure(payment.credit.institution() == issuer, OutcomeCode::Unauthorized)?;
-                self.clear(payment)?;
+                self.take_headroom(payment)?;
                 self.tallies.change(asset, None).receive(amount);
             }
-            _ => self.clear(payment)?,
+            _ => self.take_headroom(payment)?,
         }
         Ok(())
     }
 
     /// For the legs of a split: all or none.
-    pub(crate) fn clear_legs(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
+    pub(crate) fn take_split_headroom(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
         self.check_headroom(legs)?;
         legs.iter().for_each(|leg| self.count(leg));
         Ok(())
     }
 
     /// For the legs of an exchange, each in another asset: all or none. `whole` is the payment between its ends.
-    pub(crate) fn clear_exchange(
+    pub(crate) fn take_exchange_headroom(
         &mut self,
         legs: &[Payment],
         whole: &Payment,
@@ -156,7 +156,7 @@ impl Core {
     }
 
     /// A waiting refund or a transfer has its final outcome.
-    pub(crate) fn end_reservation(&mut self, payment: &Payment, code: OutcomeCode) {
+    pub(crate) fn end_headroom_reservation(&mut self, payment: &Payment, code: OutcomeCode) {
         self.change_reserved(Flow::of(payment), -1);
         if code.is_committed() {
             self.count(payment);
@@ -188,7 +188,10 @@ impl Core {
 
     /// Clients repeat a payment that lacked headroom. Later ones of its accounts must not overtake it.
     #[inline(always)]
-    pub(crate) fn check_turn(&mut self, context: &PaymentContext<'_>) -> Result<(), Refusal> {
+    pub(crate) fn check_headroom_queue(
+        &mut self,
+        context: &PaymentContext<'_>,
+    ) -> Result<(), Refusal> {
         if self.tallies.postponed.is_empty() { Ok(()) } else { self.postpone_if_behind(context) }
     }
 

@@ -26,7 +26,7 @@ use crate::user::UserChain;
 
 /// The accounts of a payment that are on this chain, and have passed all other checks.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Tests<'a> {
+pub(crate) struct PolicyInput<'a> {
     /// The payment, or all legs of a split.
     pub(crate) legs: &'a [Payment],
     /// Rows of the accounts table. That of an issuer is not tested.
@@ -45,7 +45,7 @@ pub(crate) struct PolicyWrites {
 /// Nearly always there is nothing to write.
 pub(crate) type Checked = Result<Option<Box<PolicyWrites>>, Refusal>;
 
-impl<'a> Tests<'a> {
+impl<'a> PolicyInput<'a> {
     #[inline(always)]
     pub(crate) const fn of(payment: &'a Payment, payer: Option<u32>, payee: Option<u32>) -> Self {
         Self { legs: from_ref(payment), payer, payee }
@@ -60,7 +60,7 @@ impl UserChain {
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
-        tests: Tests<'_>,
+        tests: PolicyInput<'_>,
     ) -> Checked {
         if core.compliance.policies().is_empty() {
             return Ok(None);
@@ -133,7 +133,7 @@ impl UserChain {
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
-        Tests { legs, payer, payee }: Tests<'_>,
+        PolicyInput { legs, payer, payee }: PolicyInput<'_>,
     ) -> Checked {
         let is_proved = |(terms, _): &(&Terms, _)| matches!(terms.purpose, Purpose::Refund(_));
         let payout = unproved_as_payout(context.payment, context.terms.is_some_and(is_proved));

@@ -11,7 +11,7 @@ use tributary_chain::terms::{by_accounts, tested_for_payee, tested_for_payer};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, OutcomeCode, TimeMs};
 
-use super::checks::{Checked, Tests, refuse};
+use super::checks::{Checked, PolicyInput, refuse};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::refusal::{Refusal, ensure};
@@ -25,7 +25,7 @@ impl UserChain {
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
-        Tests { legs, payer, payee }: Tests<'_>,
+        PolicyInput { legs, payer, payee }: PolicyInput<'_>,
     ) -> Checked {
         let ([first, .., last], false) = (legs, core.compliance.policies().is_empty()) else {
             return Ok(None);

@@ -42,7 +42,7 @@ impl Ledger {
         terms: &Terms,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
-        ensure(self.core.knows(terms), OutcomeCode::Malformed)?;
+        ensure(self.core.supports_terms(terms), OutcomeCode::Malformed)?;
         let (payment, content) = (context.payment, terms.content(context.record));
         let (debit, credit) = terms.parties(payment);
         let key = terms.key.map(|key| {
@@ -118,7 +118,7 @@ impl Ledger {
             _ if purpose
                 .named_hold()
                 .is_some_and(|it| core.open_hold(block, context, it).is_ok()) => {}
-            _ => core.check_turn(context)?,
+            _ => core.check_headroom_queue(context)?,
         }
         match (purpose, &mut self.chain_state) {
             (Purpose::Plain, _) => self.pay(block, context),
@@ -185,7 +185,7 @@ impl Ledger {
     #[inline(always)]
     fn pay(&mut self, block: &mut Block, context: &PaymentContext<'_>) -> Result<Receipt, Refusal> {
         let core = &mut self.core;
-        core.check_turn(context)?;
+        core.check_headroom_queue(context)?;
         match (Movement::of(context.payment)?, &mut self.chain_state) {
             (Movement::User(movement), ChainState::User(user)) => {
                 user.pay(core, block, movement, context)

@@ -39,14 +39,14 @@ impl HfChain {
         message: &Message,
     ) -> Result<(), RuleBroken> {
         match message {
-            Message::Statement(statement) => self.credit(core, source, statement),
-            Message::FundRequest(request) => self.answer(core, source, request),
+            Message::Statement(statement) => self.credit_statement(core, source, statement),
+            Message::FundRequest(request) => self.answer_fund_request(core, source, request),
             _ => Err(RuleBroken("message that user chains never send to the HF chain")),
         }
     }
 
     /// Credits every merchant of a statement with the difference to its last known counters.
-    fn credit(
+    fn credit_statement(
         &mut self,
         core: &mut Core,
         source: ChainId,
@@ -126,7 +126,7 @@ impl HfChain {
     }
 
     /// Grants as much of a request as the merchant can pay, and always replies.
-    fn answer(
+    fn answer_fund_request(
         &mut self,
         core: &mut Core,
         source: ChainId,

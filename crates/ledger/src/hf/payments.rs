@@ -46,7 +46,7 @@ impl HfChain {
         let debits = payer.debits_after(core, payment.amount)?;
         let credits = account::credits_after(payee.credits, payment.amount)?;
         core.check_merchant_policies(context, time)?;
-        core.clear_with_supply(payment)?;
+        core.take_headroom_and_supply(payment)?;
         let previous_debit = self.merchants.row_mut(debit).debit(debits, context.position);
         let previous_credit = self.merchants.row_mut(credit).credit(credits, context.position);
         Ok((previous_debit, previous_credit))
@@ -63,7 +63,7 @@ impl HfChain {
         let (issuer, payee) = (core.accounts.row(debit), self.merchants.row(credit));
         let debits = issuer.debits_after(payment.amount)?;
         let credits = account::credits_after(payee.credits, payment.amount)?;
-        core.clear_with_supply(payment)?;
+        core.take_headroom_and_supply(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         let previous_credit = self.merchants.row_mut(credit).credit(credits, context.position);
         Ok((previous_debit, previous_credit))
@@ -82,7 +82,7 @@ impl HfChain {
         let debits = payer.debits_after(core, payment.amount)?;
         let credits = issuer.credits_after(payment.amount)?;
         core.check_merchant_policies(context, time)?;
-        core.clear_with_supply(payment)?;
+        core.take_headroom_and_supply(payment)?;
         let previous_debit = self.merchants.row_mut(debit).debit(debits, context.position);
         let previous_credit = core.accounts.row_mut(credit).credit(credits, context.position);
         Ok((previous_debit, previous_credit))

@@ -16,7 +16,7 @@ use tributary_types::{
 };
 
 use super::RefundedPayment;
-use crate::compliance::Tests;
+use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::movement::{check_user_slot, user_chain_of};
 use crate::execute::party::{Party, PartyRow as _};
@@ -41,7 +41,7 @@ impl UserChain {
     ) -> Result<Receipt, Refusal> {
         let (legs, whole) = core.check_path(context, terms)?;
         let used_quotes = core.check_quotes(&terms.quotes, context, block.time)?;
-        core.check_turn(context)?;
+        core.check_headroom_queue(context)?;
         let refunded = core.check_exchange_refund(block, &whole, terms, is_proved)?;
         let payee_chain = user_chain_of(whole.credit, &core.rules.routes);
         let peer = payee_chain.filter(|it| whole.credit.is_user() && *it != core.rules.chain);
@@ -52,9 +52,9 @@ impl UserChain {
             context.check_owner(core.accounts.row(payer), core)?;
         }
         self.check_money(core, &legs, peer)?;
-        let tests = Tests { legs: &legs, payer, payee };
+        let tests = PolicyInput { legs: &legs, payer, payee };
         let writes = self.check_exchange_policies(core, block, context, tests)?;
-        core.clear_exchange(&legs, &whole, peer.is_some())?;
+        core.take_exchange_headroom(&legs, &whole, peer.is_some())?;
 
         let receipt = self.book_exchange(core, block, context, (&legs, peer), fingerprint);
         used_quotes.into_iter().for_each(|entry| core.terms.keys.insert(entry));

@@ -17,7 +17,7 @@ use tributary_types::{
 use super::splits::{legs_of, total_of};
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
-use crate::compliance::Tests;
+use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
@@ -146,7 +146,7 @@ impl UserChain {
             return Err(OutcomeCode::LimitReached.into());
         }
         let writes =
-            self.check_policies(core, block, context, Tests::of(payment, Some(payer), None))?;
+            self.check_policies(core, block, context, PolicyInput::of(payment, Some(payer), None))?;
         core.reserve_headroom(payment)?;
         let hold = Hold {
             id: payment.id,

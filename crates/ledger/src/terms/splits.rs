@@ -8,7 +8,7 @@ use tributary_chain::terms::{self, Leg};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, Amount, Link, OutcomeCode, PaymentRecord, Receipt};
 
-use crate::compliance::Tests;
+use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::payment::{PaymentContext, RowHints};
 use crate::refusal::Refusal;
@@ -33,9 +33,9 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let total = total_of(&legs);
         let debit = (payer, core.debits_after(payer, total)?);
-        let tests = Tests { legs: &legs, payer: Some(payer), payee: None };
+        let tests = PolicyInput { legs: &legs, payer: Some(payer), payee: None };
         let writes = self.check_policies(core, block, context, tests)?;
-        core.clear_legs(&legs)?;
+        core.take_split_headroom(&legs)?;
 
         let first = self.book(core, block, debit, credits[0], context.position);
         self.book_further_legs(core, block, debit, (&legs, &credits), fingerprint);

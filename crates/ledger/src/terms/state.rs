@@ -127,7 +127,7 @@ impl Core {
         mut receipt: Receipt,
     ) {
         let position = block.late_position();
-        self.end_reservation(payment, receipt.code);
+        self.end_headroom_reservation(payment, receipt.code);
         self.window.update(payment.id, receipt.code, position);
         if let Some(pending) = self.terms.pending.remove(payment.id.get()) {
             // The key may have expired, and belong to another payment by now.

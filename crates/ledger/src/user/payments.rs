@@ -3,7 +3,7 @@
 use tributary_chain::Counters;
 use tributary_types::{Amount, OutcomeCode, Position, Receipt};
 
-use crate::compliance::Tests;
+use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::movement::{UserMovement, user_chain_of};
 use crate::execute::payment::{PaymentContext, moved};
@@ -66,10 +66,10 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let debits = core.debits_after(payer, payment.amount)?;
         let counters = self.proxies.row(proxy).after_payment(payment.amount)?;
-        let tests = Tests::of(payment, Some(payer), None);
+        let tests = PolicyInput::of(payment, Some(payer), None);
         let writes =
             if HAS_POLICIES { self.check_policies(core, block, context, tests)? } else { None };
-        core.clear(payment)?;
+        core.take_headroom(payment)?;
         let receipt = self.book(core, block, (payer, debits), (proxy, counters), context.position);
         self.write_for_policies(core, block, writes);
         Ok(receipt)
@@ -104,13 +104,17 @@ impl UserChain {
         let (debit, credit) =
             core.find_parties(payment, context.row_hints, &self.proxies, &core.accounts)?;
         let credits = core.accounts.row(credit).credits_after(payment.amount)?;
-        let writes =
-            self.check_policies(core, block, context, Tests::of(payment, None, Some(credit)))?;
+        let writes = self.check_policies(
+            core,
+            block,
+            context,
+            PolicyInput::of(payment, None, Some(credit)),
+        )?;
         let proxy = self.proxies.row(debit);
         if proxy.waiting.is_none() {
             match proxy.after_refund(payment.amount) {
                 Ok(counters) => {
-                    core.clear(payment)?;
+                    core.take_headroom(payment)?;
                     let proxy = self.unsettled_mut(debit, block);
                     proxy.counters = counters;
                     let previous_debit = std::mem::replace(&mut proxy.last, context.position);
@@ -143,9 +147,9 @@ impl UserChain {
         context.check_owner(core.accounts.row(debit), core)?;
         let debits = core.debits_after(debit, payment.amount)?;
         let credits = core.accounts.row(credit).credits_after(payment.amount)?;
-        let tests = Tests::of(payment, Some(debit), Some(credit));
+        let tests = PolicyInput::of(payment, Some(debit), Some(credit));
         let writes = self.check_policies(core, block, context, tests)?;
-        core.clear_with_supply(payment)?;
+        core.take_headroom_and_supply(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         let previous_credit = core.accounts.row_mut(credit).credit(credits, context.position);
         self.write_for_policies(core, block, writes);

@@ -18,7 +18,7 @@ use tributary_types::{
 };
 
 use crate::collections::queue::Queue;
-use crate::compliance::Tests;
+use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::movement::{Movement, UserMovement, check_user_slot};
 use crate::execute::party::PartyRow as _;
@@ -263,7 +263,7 @@ impl UserChain {
             return Err(OutcomeCode::LimitReached.into());
         }
         let writes =
-            self.check_policies(core, block, context, Tests::of(payment, Some(debit), None))?;
+            self.check_policies(core, block, context, PolicyInput::of(payment, Some(debit), None))?;
         core.reserve_headroom(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         core.accounts.row_mut(control).set_totals(owed);
