@@ -33,7 +33,7 @@ use tributary_chain::regulator::Regulator;
 use tributary_types::{AccountId, ChainId, InstitutionId, Position, TimeMs, canonical};
 
 pub(crate) use self::changes::{ComplianceNotice, Update};
-pub(crate) use self::checks::PolicyInput;
+pub(crate) use self::checks::{PolicyInput, PolicyWrites, sum_of};
 pub use self::dealers::Dealers;
 pub use self::orders::ExecutedOrder;
 pub(crate) use self::profiles::ProfileRow;

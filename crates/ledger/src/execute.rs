@@ -7,10 +7,9 @@
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
 //!
-//! Every payment and operation of a batch passes the guard for ids, [`once`]. Inside it, a payment
-//! is classified and its chain is checked ([`movement`]), then its authority and amount
-//! ([`payment`]), then both accounts ([`party`]). Policies come last. Only then does a kind of chain
-//! move the money.
+//! A payment begins in [`entry`], and passes the guard against duplicate ids, [`once`]. It is
+//! classified and its chain is checked ([`movement`]), then its authority and amount ([`payment`]).
+//! [`permit`] checks parties, funds, policies and clearing, and books it.
 
 pub(crate) mod block;
 pub(crate) mod entry;
@@ -20,6 +19,7 @@ pub(crate) mod operation;
 pub mod owners;
 pub mod party;
 pub(crate) mod payment;
+pub(crate) mod permit;
 mod read_ahead;
 pub(crate) mod rules_change;
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
 
+use tributary_chain::terms::end_to_end;
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -15,6 +16,7 @@ use tributary_types::{
 use super::tally::Tally;
 use super::{Holder, ensure, signed};
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::Token;
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{PAID_TO_OTHERS_MAX, PAYMENT_AMOUNT_MAX};
 use crate::refusal::Refusal;
@@ -62,7 +64,7 @@ impl Tally {
 impl Core {
     /// For a payment that commits now, and neither issues nor redeems.
     #[inline(always)]
-    pub(crate) fn take_headroom(&mut self, payment: &Payment) -> Result<(), Refusal> {
+    pub(crate) fn take_headroom(&mut self, _: Token, payment: &Payment) -> Result<(), Refusal> {
         let Some(flow) = Flow::of(payment) else { return Ok(()) };
         if !self.rules.version.has_clearing {
             return self.check_uncounted(flow);
@@ -77,50 +79,58 @@ impl Core {
     }
 
     /// As [`Core::take_headroom`], for any kind of payment.
-    pub(crate) fn take_headroom_and_supply(&mut self, payment: &Payment) -> Result<(), Refusal> {
+    pub(crate) fn take_headroom_and_supply(
+        &mut self,
+        token: Token,
+        payment: &Payment,
+    ) -> Result<(), Refusal> {
         let (asset, amount) = (payment.asset, signed(payment.amount));
         match (payment.kind, self.tallies.scheme(asset).and_then(|it| it.backing.issuer())) {
             (PaymentKind::Issue, Some(issuer)) => {
                 ensure(payment.debit.institution() == issuer, OutcomeCode::Unauthorized)?;
                 self.check_share(payment, None, amount)?;
-                self.take_headroom(payment)?;
+                self.take_headroom(token, payment)?;
                 self.tallies.change(asset, None).pay(amount);
             }
             (PaymentKind::Redeem, Some(issuer)) => {
                 ensure(payment.credit.institution() == issuer, OutcomeCode::Unauthorized)?;
-                self.take_headroom(payment)?;
+                self.take_headroom(token, payment)?;
                 self.tallies.change(asset, None).receive(amount);
             }
-            _ => self.take_headroom(payment)?,
+            _ => self.take_headroom(token, payment)?,
         }
         Ok(())
     }
 
     /// For the legs of a split: all or none.
-    pub(crate) fn take_split_headroom(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
+    pub(crate) fn take_split_headroom(
+        &mut self,
+        token: Token,
+        legs: &[Payment],
+    ) -> Result<(), Refusal> {
         self.check_headroom(legs)?;
-        legs.iter().for_each(|leg| self.count(leg));
+        self.take_checked_headroom(token, legs);
         Ok(())
     }
 
-    /// For the legs of an exchange, each in another asset: all or none. `whole` is the payment between its ends.
+    /// For the legs of an exchange, each in another asset: all or none.
     pub(crate) fn take_exchange_headroom(
         &mut self,
+        token: Token,
         legs: &[Payment],
-        whole: &Payment,
         is_in_transit: bool,
     ) -> Result<(), Refusal> {
         let checked = legs.iter().try_for_each(|leg| self.check_headroom(from_ref(leg)));
         if checked.is_err_and(|it| it.code == OutcomeCode::NoHeadroom) {
-            self.postpone(whole);
+            self.postpone(&end_to_end(&legs[0], &legs[legs.len() - 1], &legs[0]));
         }
         checked?;
         match legs.split_last() {
             Some((last, earlier)) if is_in_transit => {
-                self.reserve_headroom(last)?;
+                self.reserve_headroom(token, last)?;
                 earlier.iter().for_each(|leg| self.change_reserved(Flow::of(leg), 1));
             }
-            _ => legs.iter().for_each(|leg| self.count(leg)),
+            _ => self.take_checked_headroom(token, legs),
         }
         Ok(())
     }
@@ -139,7 +149,7 @@ impl Core {
     }
 
     /// For a hold, a refund that must wait, and a transfer to another chain.
-    pub(crate) fn reserve_headroom(&mut self, payment: &Payment) -> Result<(), Refusal> {
+    pub(crate) fn reserve_headroom(&mut self, _: Token, payment: &Payment) -> Result<(), Refusal> {
         let Some(flow) = Flow::of(payment) else { return Ok(()) };
         if !self.rules.version.has_clearing {
             return self.check_uncounted(flow);
@@ -178,8 +188,12 @@ impl Core {
         }
     }
 
-    /// For a payment whose headroom is certain.
-    pub(crate) fn count(&mut self, payment: &Payment) {
+    /// Takes headroom that was checked or reserved before, so it cannot refuse.
+    pub(crate) fn take_checked_headroom(&mut self, _: Token, legs: &[Payment]) {
+        legs.iter().for_each(|leg| self.count(leg));
+    }
+
+    fn count(&mut self, payment: &Payment) {
         if let Some(flow) = Flow::of(payment).filter(|_| self.rules.version.has_clearing) {
             self.tallies.change(flow.asset, Some(flow.payer)).pay(flow.amount);
             self.tallies.change(flow.asset, Some(flow.payee)).receive(flow.amount);

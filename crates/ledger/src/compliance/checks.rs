@@ -20,6 +20,7 @@ use super::fees::DueFees;
 use super::profiles::Periods;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::Token;
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::user::UserChain;
@@ -45,91 +46,12 @@ pub(crate) struct PolicyWrites {
 /// Nearly always there is nothing to write.
 pub(crate) type Checked = Result<Option<Box<PolicyWrites>>, Refusal>;
 
-impl<'a> PolicyInput<'a> {
-    #[inline(always)]
-    pub(crate) const fn of(payment: &'a Payment, payer: Option<u32>, payee: Option<u32>) -> Self {
-        Self { legs: from_ref(payment), payer, payee }
-    }
-}
-
 impl UserChain {
-    /// Besides [`Core::check_headroom`] for fees, it changes nothing.
-    #[inline(always)]
-    pub(crate) fn check_policies(
-        &self,
-        core: &mut Core,
-        block: &Block,
-        context: &PaymentContext<'_>,
-        tests: PolicyInput<'_>,
-    ) -> Checked {
-        if core.compliance.policies().is_empty() {
-            return Ok(None);
-        }
-        self.check_both_sides(core, block, context, tests)
-    }
-
-    /// For a refund or payout that has waited.
-    #[inline]
-    pub(crate) fn check_waiting(
-        &self,
-        core: &Core,
-        time: TimeMs,
-        payment: &Payment,
-        payee: u32,
-    ) -> Checked {
-        if core.compliance.policies().is_empty() {
-            return Ok(None);
-        }
-        let pending = core.terms.pending.get(payment.id.get());
-        let payout = unproved_as_payout(payment, pending.is_some_and(|it| it.refund_of.is_some()));
-        self.check_payee(core, time, payout.as_ref().unwrap_or(payment), payee)
-    }
-
-    /// For a transfer that arrives.
-    #[inline]
-    pub(crate) fn check_payee(
-        &self,
-        core: &Core,
-        time: TimeMs,
-        payment: &Payment,
-        payee: u32,
-    ) -> Checked {
-        if core.compliance.policies().is_empty() {
-            return Ok(None);
-        }
-        let (ruling, periods) = self.rule_on(core, time, Tested::Payee, from_ref(payment), payee);
-        refuse(ruling.refusal, OutcomeCode::CreditAccountFrozen)?;
-        let periods = periods.map(|it| vec![(payee, it)]);
-        Ok(periods.map(|periods| Box::new(PolicyWrites { periods, fees: None })))
-    }
-
-    #[inline(always)]
-    pub(crate) fn write_for_policies(
-        &mut self,
-        core: &mut Core,
-        block: &mut Block,
-        writes: Option<Box<PolicyWrites>>,
-    ) {
-        if let Some(writes) = writes {
-            self.write(core, block, *writes);
-        }
-    }
-
+    /// Applies the policies to both parties. It writes only if the fees lack clearing headroom.
     #[inline(never)]
-    fn write(&mut self, core: &mut Core, block: &mut Block, writes: PolicyWrites) {
-        for (number, periods) in writes.periods {
-            let account = core.accounts.row(number).id;
-            core.compliance.change_row(account, |row| row.periods = Some(periods));
-            core.compliance.keep_hint(number, account);
-        }
-        if let Some(fees) = writes.fees {
-            self.book_fees(core, block, &fees);
-        }
-    }
-
-    #[inline(never)]
-    fn check_both_sides(
+    pub(crate) fn payment_policies(
         &self,
+        token: Token,
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
@@ -149,7 +71,7 @@ impl UserChain {
         if let Some(payee) = payee.filter(|_| payment.credit.is_user()) {
             // The receipt goes to the institution that has submitted the payment.
             let is_own = context.institution == payment.credit.institution();
-            let checked = self.check_payee(core, block.time, payment, payee);
+            let checked = self.payee_policies(token, core, block.time, payment, payee);
             writes = checked.map_err(|it| if is_own { it } else { it.code.into() })?;
         }
         core.check_approvals(context, &ruling.approvals, block.time)?;
@@ -161,6 +83,55 @@ impl UserChain {
             writes.get_or_insert_default().periods.push(renewed);
         }
         Ok(writes)
+    }
+
+    /// For a refund or payout that has waited.
+    #[inline]
+    pub(crate) fn queued_refund_policies(
+        &self,
+        token: Token,
+        core: &Core,
+        time: TimeMs,
+        payment: &Payment,
+        payee: u32,
+    ) -> Checked {
+        let pending = core.terms.pending.get(payment.id.get());
+        let payout = unproved_as_payout(payment, pending.is_some_and(|it| it.refund_of.is_some()));
+        self.payee_policies(token, core, time, payout.as_ref().unwrap_or(payment), payee)
+    }
+
+    /// For a transfer that arrives.
+    #[inline]
+    pub(crate) fn payee_policies(
+        &self,
+        _: Token,
+        core: &Core,
+        time: TimeMs,
+        payment: &Payment,
+        payee: u32,
+    ) -> Checked {
+        let (ruling, periods) = self.rule_on(core, time, Tested::Payee, from_ref(payment), payee);
+        refuse(ruling.refusal, OutcomeCode::CreditAccountFrozen)?;
+        let periods = periods.map(|it| vec![(payee, it)]);
+        Ok(periods.map(|periods| Box::new(PolicyWrites { periods, fees: None })))
+    }
+
+    #[inline(never)]
+    pub(crate) fn write_periods_and_fees(
+        &mut self,
+        token: Token,
+        core: &mut Core,
+        block: &mut Block,
+        writes: PolicyWrites,
+    ) {
+        for (number, periods) in writes.periods {
+            let account = core.accounts.row(number).id;
+            core.compliance.change_row(account, |row| row.periods = Some(periods));
+            core.compliance.keep_hint(number, account);
+        }
+        if let Some(fees) = writes.fees {
+            self.book_fees(token, core, block, &fees);
+        }
     }
 
     /// About the customer in this row. Also returns its new periods, if a rule needs them.
@@ -202,8 +173,9 @@ impl UserChain {
 impl Core {
     /// For a payment on the HF chain.
     #[inline]
-    pub(crate) fn check_merchant_policies(
+    pub(crate) fn merchant_policies(
         &self,
+        _: Token,
         context: &PaymentContext<'_>,
         time: TimeMs,
     ) -> Result<(), Refusal> {
@@ -283,7 +255,7 @@ fn unproved_as_payout(payment: &Payment, is_proved: bool) -> Option<Payment> {
 }
 
 #[inline]
-pub(super) fn sum_of(legs: &[Payment]) -> Amount {
+pub(crate) fn sum_of(legs: &[Payment]) -> Amount {
     match legs {
         [only] => only.amount,
         _ => {

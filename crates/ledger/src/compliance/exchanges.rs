@@ -14,20 +14,22 @@ use tributary_types::{AccountId, OutcomeCode, TimeMs};
 use super::checks::{Checked, PolicyInput, refuse};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::Token;
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::user::UserChain;
 
 impl UserChain {
-    /// `tests` has all legs in the order of the path, and the rows of the customers that are on this chain.
-    pub(crate) fn check_exchange_policies(
+    /// The input has all legs in the order of the path, and the rows of the customers that are on this chain.
+    pub(crate) fn exchange_policies(
         &self,
+        token: Token,
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
         PolicyInput { legs, payer, payee }: PolicyInput<'_>,
     ) -> Checked {
-        let ([first, .., last], false) = (legs, core.compliance.policies().is_empty()) else {
+        let [first, .., last] = legs else {
             return Ok(None);
         };
         let both = tested_for_payer(first, last);
@@ -43,7 +45,9 @@ impl UserChain {
             ensure(is_free, OutcomeCode::DealerUnavailable)?;
         }
         let mut writes = match payee {
-            Some(row) => self.check_exchange_payee(core, block.time, (first.debit, last), row)?,
+            Some(row) => {
+                self.exchange_payee_policies(token, core, block.time, (first.debit, last), row)?
+            }
             None => None,
         };
         core.check_approvals(context, &ruling.approvals, block.time).map_err(shown)?;
@@ -58,15 +62,18 @@ impl UserChain {
     }
 
     /// For the customer in this row, whom the last leg of `payer`'s exchange pays.
-    pub(crate) fn check_exchange_payee(
+    pub(crate) fn exchange_payee_policies(
         &self,
+        token: Token,
         core: &Core,
         time: TimeMs,
         (payer, last): (AccountId, &Payment),
         row: u32,
     ) -> Checked {
         let [own_leg, whole] = tested_for_payee(payer, last);
-        let checked = self.check_payee(core, time, &own_leg, row);
-        checked.and_then(|_| self.check_payee(core, time, &whole, row)).map_err(|it| it.code.into())
+        let checked = self.payee_policies(token, core, time, &own_leg, row);
+        checked
+            .and_then(|_| self.payee_policies(token, core, time, &whole, row))
+            .map_err(|it| it.code.into())
     }
 }

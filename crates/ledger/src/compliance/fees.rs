@@ -14,6 +14,7 @@ use super::checks::sum_of;
 use crate::execute::block::Block;
 use crate::execute::party::check_payee_is_active;
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::{Permit, Token};
 use crate::limits::LATE_OUTCOMES_WITH_FEES_MAX;
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
@@ -72,15 +73,16 @@ impl UserChain {
         Ok(DueFees { of: payment.id, payer, fees })
     }
 
-    pub(super) fn book_fees(&mut self, core: &mut Core, block: &mut Block, due: &DueFees) {
+    pub(super) fn book_fees(
+        &mut self,
+        token: Token,
+        core: &mut Core,
+        block: &mut Block,
+        due: &DueFees,
+    ) {
         for (fee, proxy) in &due.fees {
-            let checked = "the payment and its fees were checked together";
-            let debits = core.accounts.row(due.payer).debits_after(fee.amount).expect(checked);
-            let counters = self.proxies.row(*proxy).after_payment(fee.amount).expect(checked);
-            core.count(fee);
-            core.compliance.leave_out_of_totals(fee.debit, fee.amount);
-            let position = block.late_position();
-            let receipt = self.book(core, block, (due.payer, debits), (*proxy, counters), position);
+            let permit = Permit::for_fee(token, core, block, fee, (due.payer, *proxy));
+            let receipt = self.book(core, block, permit);
             core.record_added_leg(block, fee, Link::FeeOf(due.of), receipt);
         }
     }

@@ -16,7 +16,8 @@ use tributary_types::{
 use crate::collections::expiring::Entry;
 use crate::execute::block::Block;
 use crate::execute::party::{Party, PartyRow as _};
-use crate::execute::payment::moved;
+use crate::execute::permit::Permit;
+use crate::execute::permit::hf::HfPermit;
 use crate::hf::HfChain;
 use crate::limits::{
     GROUP_ROWS_MAX, ORDERS_MAX, ORDERS_OF_ACCOUNT_MAX, ORDERS_OF_INSTITUTION_MAX,
@@ -26,7 +27,7 @@ use crate::refusal::{Refusal, RuleBroken, ensure};
 use crate::resharding::{ROW_BYTES_MAX, ROWS_COUNTED_MAX, ShapeMessage, SlotRow, of_payers};
 use crate::shape::Group;
 use crate::state::Core;
-use crate::state::account::{Account, credits_after};
+use crate::state::account::Account;
 use crate::user::UserChain;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,14 +80,12 @@ impl UserChain {
         let (order, payer) = (&signed.order, core.accounts.debit_row(signed.order.account, None)?);
         let account = core.accounts.row(payer);
         ensure(account.status != AccountStatus::Closed, OutcomeCode::DebitAccountClosed)?;
-        if let Measure::Seize { amount, to } = order.measure {
+        if let Measure::Seize { to, .. } = order.measure {
             let proxy = self.proxies.credit_row(to, None)?;
             let parties = (account.asset, self.proxies.row(proxy).party());
             let seizure = core.check_seizure(order, operation, parties, core.unheld(payer))?;
-            let debit = (payer, account.debits_after(amount)?);
-            let credit = (proxy, self.proxies.row(proxy).after_payment(amount)?);
-            core.compliance.leave_out_of_totals(order.account, amount);
-            let receipt = self.book(core, block, debit, credit, block.late_position());
+            let permit = Permit::for_seizure(self, core, block, &seizure, (payer, proxy))?;
+            let receipt = self.book(core, block, permit);
             core.record_added_leg(block, &seizure, Link::SeizedBy(operation), receipt);
         }
         core.record_order(order, operation, block.time);
@@ -114,12 +113,9 @@ impl HfChain {
             let (payer, payee) = (self.merchants.row(debit), self.merchants.row(credit));
             let parties = (payer.asset, payee.party());
             let seizure = core.check_seizure(order, operation, parties, payer.available())?;
-            let debits = payer.debits.checked_add(amount).ok_or(OutcomeCode::AmountOverflow)?;
-            let (credits, position) =
-                (credits_after(payee.credits, amount)?, block.late_position());
-            let previous_debit = self.merchants.row_mut(debit).debit(debits, position);
-            let previous_credit = self.merchants.row_mut(credit).credit(credits, position);
-            let receipt = moved(OutcomeCode::Committed, previous_debit, previous_credit);
+            let permit =
+                HfPermit::for_seizure(self, (debit, credit), amount, block.late_position())?;
+            let receipt = self.book(core, permit);
             core.record_added_leg(block, &seizure, Link::SeizedBy(operation), receipt);
         } else {
             core.check_room_to_announce()?;

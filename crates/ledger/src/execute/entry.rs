@@ -22,7 +22,6 @@ use crate::state::id_window::Fingerprint;
 use crate::terms::KeyScope;
 
 impl Ledger {
-    #[inline(always)]
     pub(super) fn run_payment(
         &mut self,
         block: &mut Block,

@@ -142,19 +142,6 @@ impl Account {
         credits_after(self.credits, amount)
     }
 
-    /// Applies a debit that was checked. Returns the position of the previous entry in the history.
-    pub(crate) const fn debit(&mut self, debits: Amount, position: Position) -> Position {
-        self.debits = debits;
-        std::mem::replace(&mut self.last, position)
-    }
-
-    /// Applies a credit that was checked. Returns the position of the previous entry in the
-    /// history.
-    pub(crate) const fn credit(&mut self, credits: Amount, position: Position) -> Position {
-        self.credits = credits;
-        std::mem::replace(&mut self.last, position)
-    }
-
     #[must_use]
     pub fn view(&self) -> AccountView {
         AccountView {

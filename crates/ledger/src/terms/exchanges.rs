@@ -10,24 +10,19 @@
 
 use tributary_chain::terms::{ExchangeTerms, end_to_end};
 use tributary_types::payment::Payment;
-use tributary_types::{
-    AccountId, Amount, ChainId, ExchangeStep, OutcomeCode, PaymentKind, PaymentRecord, Position,
-    Receipt,
-};
+use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, PaymentKind, Receipt};
 
 use super::RefundedPayment;
-use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::movement::{check_user_slot, user_chain_of};
 use crate::execute::party::{Party, PartyRow as _};
-use crate::execute::payment::{PaymentContext, moved};
+use crate::execute::payment::PaymentContext;
+use crate::execute::permit::{Legs, Plan, Row, Rows};
 use crate::limits::{IN_TRANSIT_WITH_EXCHANGES_MAX, PAYMENT_AMOUNT_MAX, PROXY_RESERVE};
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::id_window::Fingerprint;
 use crate::user::UserChain;
-
-const CHECKED: &str = "each account is in one leg, and all legs were checked";
 
 impl UserChain {
     /// `is_proved` tells whether the proof of a refunded exchange holds.
@@ -45,31 +40,22 @@ impl UserChain {
         let refunded = core.check_exchange_refund(block, &whole, terms, is_proved)?;
         let payee_chain = user_chain_of(whole.credit, &core.rules.routes);
         let peer = payee_chain.filter(|it| whole.credit.is_user() && *it != core.rules.chain);
-        self.check_accounts(core, &legs, peer.is_some())?;
-        let row_of = |account: AccountId| core.accounts.find(account).filter(|_| account.is_user());
-        let (payer, payee) = (row_of(whole.debit), row_of(whole.credit).filter(|_| peer.is_none()));
-        if let Some(payer) = payer {
-            context.check_owner(core.accounts.row(payer), core)?;
-        }
-        self.check_money(core, &legs, peer)?;
-        let tests = PolicyInput { legs: &legs, payer, payee };
-        let writes = self.check_exchange_policies(core, block, context, tests)?;
-        core.take_exchange_headroom(&legs, &whole, peer.is_some())?;
-
-        let receipt = self.book_exchange(core, block, context, (&legs, peer), fingerprint);
+        let plan = Plan::Exchange(context, Legs { all: &legs, fingerprint }, peer);
+        let receipt = self.move_money(core, block, plan)?;
         used_quotes.into_iter().for_each(|entry| core.terms.keys.insert(entry));
         refunded.into_iter().for_each(|sum| core.keep_refunded(sum));
-        self.write_for_policies(core, block, writes);
         Ok(receipt)
     }
 
-    /// A dealer's trouble leaves the id and the key free, so that the payer can use them with another quote.
-    fn check_accounts(
+    /// Checks all parties. Returns the rows of the payer and of the last payee that is on this chain.
+    ///
+    /// `dealer_unavailable` leaves the id and the key free, so that the payer can use them with another quote.
+    pub(crate) fn find_exchange_rows(
         &self,
         core: &Core,
         legs: &[Payment],
         is_remote: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Rows, Refusal> {
         let party = |account: AccountId| -> Option<Party> {
             match account.is_user() {
                 true => core.accounts.get(account).filter(|it| it.is_party()).map(|it| it.party()),
@@ -92,11 +78,13 @@ impl UserChain {
                 });
             ensure(is_ready, OutcomeCode::DealerUnavailable)?;
         }
-        Ok(())
+        let last_here = if is_remote { legs[legs.len() - 2].credit } else { last.credit };
+        let rows = self.row_of(core, first.debit).zip(self.row_of(core, last_here));
+        Ok(rows.expect("both parties were found above"))
     }
 
     /// Besides a request for a float that is too low, it changes nothing.
-    fn check_money(
+    pub(crate) fn check_exchange_funds(
         &mut self,
         core: &mut Core,
         legs: &[Payment],
@@ -139,56 +127,18 @@ impl UserChain {
         ensure(peer.is_none_or(has_room), OutcomeCode::LimitReached)
     }
 
-    /// Returns the receipt of the submitted leg. The others are the next late outcomes.
-    fn book_exchange(
-        &mut self,
-        core: &mut Core,
-        block: &mut Block,
-        context: &PaymentContext<'_>,
-        (legs, peer): (&[Payment], Option<ChainId>),
-        fingerprint: Fingerprint,
-    ) -> Receipt {
-        let own = context.payment;
-        let receipt = self.book_leg(core, block, (own, peer), context.position);
-        let detail = ExchangeStep::Accepted.to_detail(own.id);
-        for leg in legs.iter().filter(|leg| leg.id != own.id) {
-            let position = block.late_position();
-            let receipt = self.book_leg(core, block, (leg, peer), position);
-            core.window.insert(leg.id, fingerprint.of_further_legs(), receipt.code, position, None);
-            block.record_late(PaymentRecord::from(leg), Receipt { detail, ..receipt });
-        }
-        if let Some(peer) = peer {
-            self.send_legs(core, peer, legs);
-        }
-        Receipt { detail, ..receipt }
-    }
-
-    fn book_leg(
-        &mut self,
-        core: &mut Core,
-        block: &Block,
-        (leg, peer): (&Payment, Option<ChainId>),
-        position: Position,
-    ) -> Receipt {
-        let previous_debit = match self.proxies.find(leg.debit) {
-            Some(number) => {
-                let counters = self.proxies.row(number).after_refund(leg.amount).expect(CHECKED);
-                let proxy = self.unsettled_mut(number, block);
-                proxy.counters = counters;
-                std::mem::replace(&mut proxy.last, position)
-            }
-            None => {
-                let payer = core.accounts.row_mut(core.accounts.find(leg.debit).expect(CHECKED));
-                payer.debit(payer.debits_after(leg.amount).expect(CHECKED), position)
-            }
+    /// If the payee is on the chain `peer`, every leg is credited to a control account for now.
+    pub(crate) fn rows_of_exchange_leg(
+        &self,
+        core: &Core,
+        leg: &Payment,
+        peer: Option<ChainId>,
+    ) -> Option<Rows> {
+        let payee = match peer {
+            Some(peer) => core.control(peer, leg.asset).map(Row::Control),
+            None => self.row_of(core, leg.credit),
         };
-        let Some(peer) = peer else {
-            let credited = self.credit(core, block, leg.credit, leg.amount, position);
-            return moved(OutcomeCode::Committed, previous_debit, credited.expect(CHECKED));
-        };
-        let control = core.accounts.row_mut(core.control(peer, leg.asset).expect(CHECKED));
-        control.set_totals(control.after_owing(leg.amount).expect(CHECKED));
-        moved(OutcomeCode::InTransit, previous_debit, Position::NONE)
+        self.row_of(core, leg.debit).zip(payee)
     }
 }
 

@@ -9,17 +9,19 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::terms::Leg;
+use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, TimeMs,
     canonical,
 };
 
-use super::splits::{legs_of, total_of};
+use super::splits::legs_of;
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
-use crate::compliance::PolicyInput;
+use crate::compliance::sum_of;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::{Legs, Permit, Plan, Token};
 use crate::ledger::Ledger;
 use crate::limits::{HOLDS_MAX, HOLDS_OF_CHAIN_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
 use crate::refusal::Refusal;
@@ -136,35 +138,12 @@ impl UserChain {
         if duration_ms > limits.hold_ms_max {
             return Err(Refusal::too_long(limits.hold_ms_max));
         }
-        let (payer, _) =
-            core.find_parties(payment, context.row_hints, &core.accounts, &self.proxies)?;
-        context.check_owner(core.accounts.row(payer), core)?;
-        core.debits_after(payer, payment.amount)?;
-        let table = &core.terms.holds.table;
-        if !table.has_room(context.institution, limits.holds_max) || table.len() >= core.holds_max()
-        {
-            return Err(OutcomeCode::LimitReached.into());
-        }
-        let writes =
-            self.check_policies(core, block, context, PolicyInput::of(payment, Some(payer), None))?;
-        core.reserve_headroom(payment)?;
-        let hold = Hold {
-            id: payment.id,
-            payer: payment.debit,
-            merchant: payment.credit,
-            asset: payment.asset,
-            amount: payment.amount,
-            remaining: payment.amount,
-            until: block.time.plus_ms(duration_ms),
-        };
-        core.terms.holds.table.insert(hold);
-        core.terms.holds.payers.add(payer, &hold);
-        self.write_for_policies(core, block, writes);
+        let receipt =
+            self.move_money(core, block, Plan::Hold(context, block.time.plus_ms(duration_ms)))?;
         core.compliance.count_hold(payment.debit, payment.amount);
-        Ok(Receipt::refused(OutcomeCode::Held, Amount::new(hold.until.get().into())))
+        Ok(receipt)
     }
 
-    /// Needs no signature of the owner, who signed the hold. The policies were applied to the hold too.
     pub(crate) fn capture(
         &mut self,
         core: &mut Core,
@@ -179,22 +158,36 @@ impl UserChain {
         if !legs.iter().all(|leg| leg.credit.has_sponsor_of(hold.merchant)) {
             return Err(OutcomeCode::Unauthorized.into());
         }
-        let amount = total_of(&legs);
-        if amount > hold.remaining {
+        if sum_of(&legs) > hold.remaining {
             return Err(Refusal { code: OutcomeCode::CaptureExceedsHold, detail: hold.remaining });
         }
-        let (payer, credits) = self.credits_of(core, context, &legs)?;
-        let debit = (payer, core.accounts.row(payer).debits_after(amount)?);
-        core.release(hold, amount);
-        core.compliance.leave_out_of_totals(hold.payer, amount);
-        legs.iter().for_each(|leg| core.count(leg));
-        let receipt = self.book(core, block, debit, credits[0], context.position);
-        self.book_further_legs(core, block, debit, (&legs, &credits), fingerprint);
+        let permit =
+            Permit::for_capture(self, core, context, hold, Legs { all: &legs, fingerprint })?;
+        let receipt = self.book(core, block, permit);
         Ok(Receipt { detail: Link::CaptureOf(id).to_detail(), ..receipt })
     }
 }
 
 impl Core {
+    pub(crate) fn can_add_hold(&self, institution: InstitutionId) -> bool {
+        let table = &self.terms.holds.table;
+        table.has_room(institution, self.rules.limits().holds_max) && table.len() < self.holds_max()
+    }
+
+    pub(crate) fn add_hold(
+        &mut self,
+        _: Token,
+        row: u32,
+        payment: &Payment,
+        until: TimeMs,
+    ) -> Receipt {
+        let Payment { id, debit: payer, credit: merchant, asset, amount, .. } = *payment;
+        let hold = Hold { id, payer, merchant, asset, amount, remaining: amount, until };
+        self.terms.holds.table.insert(hold);
+        self.terms.holds.payers.add(row, &hold);
+        Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into()))
+    }
+
     /// An account's debit total after it pays `amount` with money that is neither held nor blocked.
     ///
     /// # Errors
@@ -240,7 +233,7 @@ impl Core {
         if hold.amount != context.payment.amount {
             return Err(OutcomeCode::HoldNotOpen.into());
         }
-        self.release(hold, hold.remaining);
+        self.release_hold(hold, hold.remaining);
         Ok(Receipt::refused(OutcomeCode::Voided, hold.remaining))
     }
 
@@ -248,7 +241,7 @@ impl Core {
         for _ in 0..HOLDS_RELEASED_PER_BLOCK_MAX {
             let first = self.terms.holds.table.first().copied();
             let Some(due) = first.filter(|hold| hold.until <= time) else { return };
-            self.release(due, due.remaining);
+            self.release_hold(due, due.remaining);
         }
     }
 
@@ -316,7 +309,7 @@ impl Core {
     }
 
     /// Ends the reservation of `amount`, which must not exceed the rest of the hold.
-    fn release(&mut self, hold: Hold, amount: Amount) {
+    pub(crate) fn release_hold(&mut self, hold: Hold, amount: Amount) {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
         self.free_headroom_of(&hold, amount);
         let is_detached = self.is_detached(&hold);

@@ -22,6 +22,7 @@ use crate::execute::block::Block;
 use crate::execute::movement::UserMovement;
 use crate::execute::owners::SignatureVerifier;
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::Plan;
 use crate::ledger::Ledger;
 use crate::limits::{GROUP_ROWS_MAX, REFUNDED_MAX};
 use crate::outcome::{Subject, outcome_leaf, receipts_root};
@@ -133,7 +134,7 @@ impl UserChain {
         let sum = core.check_refund(refund, original, terms.refunded_before, block.time)?;
         let receipt = match refund.kind {
             PaymentKind::Transfer => self.pay(core, block, UserMovement::UserToUser, context)?,
-            _ => self.pay_back(core, block, context)?,
+            _ => self.move_money(core, block, Plan::FromMerchant(context))?,
         };
         core.keep_refunded(sum);
         Ok(Receipt { detail: Link::RefundOf(sum.id).to_detail(), ..receipt })

@@ -8,13 +8,12 @@ use tributary_chain::Message;
 use tributary_chain::message::TransferOutcome;
 use tributary_chain::terms::end_to_end;
 use tributary_types::payment::Payment;
-use tributary_types::{
-    AccountId, Amount, ChainId, ExchangeStep, OutcomeCode, PaymentKind, Position, Receipt,
-};
+use tributary_types::{ChainId, ExchangeStep, OutcomeCode, PaymentKind, Position, Receipt};
 
 use super::UserChain;
 use crate::execute::block::Block;
 use crate::execute::payment::moved;
+use crate::execute::permit::Permit;
 use crate::refusal::RuleBroken;
 use crate::resharding::ExchangeLeg;
 use crate::state::Core;
@@ -110,53 +109,19 @@ impl UserChain {
         for leg in legs.iter().rev() {
             let receipt = match (end, leg.credit.is_user()) {
                 (LastLeg::Refused(code), _) => {
-                    core.compliance.leave_out_returned(leg.debit, leg.amount);
-                    moved(code, self.release(core, block, source, leg, leg.debit)?, Position::NONE)
+                    moved(code, self.return_money(core, block, source, leg)?, Position::NONE)
                 }
                 (LastLeg::Confirmed, true) => paid(ExchangeStep::Confirmed, Position::NONE),
                 (LastLeg::Credited(previous), true) => paid(ExchangeStep::Credited, previous),
-                (_, false) => paid(
-                    ExchangeStep::Credited,
-                    self.release(core, block, source, leg, leg.credit)?,
-                ),
+                (_, false) => {
+                    let permit =
+                        Permit::for_end_of_transit(self, core, block, (source, leg), leg.credit)?;
+                    paid(ExchangeStep::Credited, self.book(core, block, permit).previous_credit)
+                }
             };
             self.transfers.pop(source);
             core.decide_leg(block, leg, &end_to_end(first, last, first), receipt);
         }
         Ok(())
-    }
-
-    /// Pays a leg's money from the control account to `account`, as the next late outcome.
-    fn release(
-        &mut self,
-        core: &mut Core,
-        block: &Block,
-        source: ChainId,
-        leg: &Payment,
-        account: AccountId,
-    ) -> Result<Position, RuleBroken> {
-        let control = core.accounts.row_mut(core.control(source, leg.asset).ok_or(OVERFLOW)?);
-        control.set_totals(control.after_being_owed(leg.amount).ok_or(OVERFLOW)?);
-        self.credit(core, block, account, leg.amount, block.late_position()).ok_or(OVERFLOW)
-    }
-
-    /// Credits a customer or a proxy, whatever its status. Returns the previous entry in its history, or `None` if
-    /// a total has no room.
-    pub(crate) fn credit(
-        &mut self,
-        core: &mut Core,
-        block: &Block,
-        account: AccountId,
-        amount: Amount,
-        position: Position,
-    ) -> Option<Position> {
-        let Some(number) = self.proxies.find(account) else {
-            let customer = core.accounts.row_mut(core.accounts.find(account)?);
-            return Some(customer.credit(customer.credits.checked_add(amount)?, position));
-        };
-        let counters = self.proxies.row(number).after_payment(amount).ok()?;
-        let proxy = self.unsettled_mut(number, block);
-        proxy.counters = counters;
-        Some(std::mem::replace(&mut proxy.last, position))
     }
 }

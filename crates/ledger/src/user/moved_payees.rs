@@ -9,7 +9,6 @@ use tributary_types::{ChainId, OutcomeCode, Position};
 
 use super::UserChain;
 use super::exchanges::LastLeg;
-use super::transfers::return_money;
 use crate::execute::block::Block;
 use crate::execute::payment::moved;
 use crate::refusal::{Refusal, RuleBroken};
@@ -31,7 +30,7 @@ impl UserChain {
         if payer_of_exchange.is_some() {
             self.check_end(core, source, &legs)?;
         }
-        let (owner, position) = (core.owner_of(payment.credit), block.late_position());
+        let owner = core.owner_of(payment.credit);
         let credited = if owner == core.rules.chain {
             self.credit_transfer(core, block, source, &payment, payer_of_exchange)
         } else {
@@ -56,7 +55,7 @@ impl UserChain {
         let receipt = match credited {
             Ok(previous_credit) => moved(OutcomeCode::Committed, Position::NONE, previous_credit),
             Err(Refusal { code, .. }) => {
-                moved(code, return_money(core, source, &payment, position)?, Position::NONE)
+                moved(code, self.return_money(core, block, source, &payment)?, Position::NONE)
             }
         };
         self.transfers.pop(source);

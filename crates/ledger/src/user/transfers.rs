@@ -6,7 +6,6 @@
 //! never after a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::slice::from_ref;
 
 use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
@@ -14,15 +13,13 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_exact};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, ChainId, Domain, Hash, OutcomeCode, PaymentId, PaymentRecord, Position,
-    Receipt,
 };
 
 use crate::collections::queue::Queue;
-use crate::compliance::PolicyInput;
 use crate::execute::block::Block;
 use crate::execute::movement::{Movement, UserMovement, check_user_slot};
-use crate::execute::party::PartyRow as _;
-use crate::execute::payment::{PaymentContext, moved};
+use crate::execute::payment::moved;
+use crate::execute::permit::{Permit, Plan};
 use crate::limits::UNANSWERED_MAX;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::resharding::{ExchangeLeg, ShapeMessage, TransferMoved};
@@ -240,38 +237,6 @@ impl UserChain {
         legs.iter().for_each(|leg| self.transfers.push(peer, *leg));
     }
 
-    /// Debits a payer and sends the transfer to the payee's chain.
-    pub(crate) fn transfer_out(
-        &mut self,
-        core: &mut Core,
-        block: &mut Block,
-        peer: ChainId,
-        context: &PaymentContext<'_>,
-    ) -> Result<Receipt, Refusal> {
-        let payment = context.payment;
-        let debit = core.accounts.debit_row(payment.debit, context.row_hints.debit)?;
-        let control = core.control(peer, payment.asset).ok_or(OutcomeCode::UnknownAsset)?;
-        let payer = core.accounts.row(debit);
-        core.check_parties(payment, Some(payer.party()), None)?;
-        context.check_owner(payer, core)?;
-        let debits = core.debits_after(debit, payment.amount)?;
-        // If the transfer is refused, this account must be able to take the money back.
-        payer.credits_after(Amount::ZERO)?;
-        let overflow = OutcomeCode::AmountOverflow;
-        let owed = core.accounts.row(control).after_owing(payment.amount).ok_or(overflow)?;
-        if !self.can_ask(core, peer) {
-            return Err(OutcomeCode::LimitReached.into());
-        }
-        let writes =
-            self.check_policies(core, block, context, PolicyInput::of(payment, Some(debit), None))?;
-        core.reserve_headroom(payment)?;
-        let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
-        core.accounts.row_mut(control).set_totals(owed);
-        self.send_legs(core, peer, from_ref(payment));
-        self.write_for_policies(core, block, writes);
-        Ok(moved(OutcomeCode::InTransit, previous_debit, Position::NONE))
-    }
-
     /// Credits a transfer from another chain or refuses it, and sends the reply.
     ///
     /// # Errors
@@ -326,11 +291,10 @@ impl UserChain {
             };
             return self.end_exchange(core, block, source, &legs, end);
         }
-        let position = block.late_position();
         let receipt = if outcome.code.is_committed() {
             moved(OutcomeCode::Committed, Position::NONE, Position::NONE)
         } else {
-            let previous_debit = return_money(core, source, &payment, position)?;
+            let previous_debit = self.return_money(core, block, source, &payment)?;
             moved(outcome.code, previous_debit, Position::NONE)
         };
         self.transfers.pop(source);
@@ -350,20 +314,23 @@ impl UserChain {
     ) -> Result<Position, Refusal> {
         check_user_slot(payment.credit, &core.rules)?;
         core.check_asset(payment.asset)?;
-        let control = core.control(source, payment.asset).ok_or(OutcomeCode::UnknownAsset)?;
-        let credit = core.accounts.credit_row(payment.credit, None)?;
-        let payee = core.accounts.row(credit);
-        core.check_parties(payment, None, Some(payee.party()))?;
-        let credits = payee.credits_after(payment.amount)?;
-        let overflow = OutcomeCode::AmountOverflow;
-        let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;
-        let writes = match payer_of_exchange {
-            Some(payer) => self.check_exchange_payee(core, block.time, (payer, payment), credit)?,
-            None => self.check_payee(core, block.time, payment, credit)?,
-        };
-        self.write_for_policies(core, block, writes);
-        core.accounts.row_mut(control).set_totals(totals);
-        Ok(core.accounts.row_mut(credit).credit(credits, block.late_position()))
+        let plan = Plan::Incoming(payment, source, payer_of_exchange);
+        Ok(self.move_money(core, block, plan)?.previous_credit)
+    }
+
+    /// Returns a refused payment's money to the payer, as the next late outcome. Returns the
+    /// position of the previous entry in the payer's history.
+    pub(super) fn return_money(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        source: ChainId,
+        payment: &Payment,
+    ) -> Result<Position, RuleBroken> {
+        let permit =
+            Permit::for_end_of_transit(self, core, block, (source, payment), payment.debit)?;
+        core.compliance.leave_out_returned(payment.debit, payment.amount);
+        Ok(self.book(core, block, permit).previous_credit)
     }
 }
 
@@ -388,23 +355,4 @@ impl Core {
         }
         Ok(has_moved)
     }
-}
-
-/// Returns the money to the payer, whatever the account's status. The account cannot have been
-/// closed in the meantime. Returns the position of the previous entry in its history.
-pub(super) fn return_money(
-    core: &mut Core,
-    source: ChainId,
-    payment: &Payment,
-    position: Position,
-) -> Result<Position, RuleBroken> {
-    let unknown = RuleBroken("refusal of a transfer that was never sent");
-    let control = core.control(source, payment.asset).ok_or(unknown)?;
-    let payer = core.accounts.find(payment.debit).ok_or(unknown)?;
-    let overflow = RuleBroken("returned money that overflows a total");
-    let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;
-    let credits = core.accounts.row(payer).credits.checked_add(payment.amount).ok_or(overflow)?;
-    core.accounts.row_mut(control).set_totals(totals);
-    core.compliance.leave_out_returned(payment.debit, payment.amount);
-    Ok(core.accounts.row_mut(payer).credit(credits, position))
 }

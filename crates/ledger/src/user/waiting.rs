@@ -18,9 +18,8 @@ use tributary_types::{AccountId, Amount, OutcomeCode, PaymentRecord, Receipt};
 use crate::collections::queue::Queue;
 use crate::collections::table::Table;
 use crate::execute::block::Block;
-use crate::execute::payment::{RowHints, moved};
+use crate::execute::permit::{Plan, Token};
 use crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX;
-use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::state::parts::{InvalidPage, Pages, Part};
 use crate::state::proxy::Proxy;
@@ -49,38 +48,26 @@ impl Decode for WaitingRefund {
     }
 }
 
-/// What to do with the head of a queue.
-enum Head {
-    Execute(Receipt),
-    Refuse(Refusal),
-    Wait,
-}
-
 impl UserChain {
-    /// Appends a refund to its proxy's queue.
-    ///
-    /// # Errors
-    /// `too_many_waiting`, `no_headroom`.
-    pub(crate) fn enqueue_refund(
-        &mut self,
-        core: &mut Core,
-        proxy: u32,
-        refund: WaitingRefund,
-    ) -> Result<(), Refusal> {
-        let waiting = self.waiting.get(&proxy).map_or(0, Queue::len) as u64;
-        if waiting >= self.queue_limit(&core.rules) {
-            return Err(OutcomeCode::TooManyWaiting.into());
-        }
-        core.reserve_headroom(&refund.payment)?;
+    /// Whether a new refund must wait, behind older ones or for the merchant's funds.
+    pub(crate) fn must_queue(&self, proxy: u32, amount: Amount) -> bool {
+        let proxy = self.proxies.row(proxy);
+        proxy.waiting.is_some() || proxy.balance() < amount
+    }
+
+    pub(crate) fn can_queue(&self, core: &Core, proxy: u32) -> bool {
+        (self.waiting.get(&proxy).map_or(0, Queue::len) as u64) < self.queue_limit(&core.rules)
+    }
+
+    pub(crate) fn enqueue_refund(&mut self, _: Token, proxy: u32, payment: &Payment) {
         self.waiting_refunds += 1;
-        *self.waiting_payees.entry(refund.payment.credit).or_default() += 1;
+        *self.waiting_payees.entry(payment.credit).or_default() += 1;
         let queue = self.waiting.entry(proxy).or_default();
-        queue.push(refund);
+        queue.push(WaitingRefund { payment: *payment });
         let commitment = queue.commitment();
         self.proxies.row_mut(proxy).waiting = commitment.map(Box::new);
         self.touched_waiting.push(proxy);
         self.dirty_queues.insert(proxy);
-        Ok(())
     }
 
     /// The most refunds that one queue may hold now.
@@ -119,10 +106,9 @@ impl UserChain {
         let mut covered = request.map_or(0, |request| request.covered);
         while let Some(refund) = self.waiting.get(&proxy).and_then(Queue::front).copied() {
             let refuse_short = cannot_pay && covered > 0;
-            let receipt = match self.decide_head(core, block, proxy, &refund, refuse_short) {
-                Head::Wait => break,
-                Head::Execute(receipt) => receipt,
-                Head::Refuse(refusal) => refusal.into(),
+            let receipt = match self.move_money(core, block, Plan::Queued(&refund.payment, proxy)) {
+                Err(it) if it.code == OutcomeCode::InsufficientFunds && !refuse_short => break,
+                result => result.unwrap_or_else(Receipt::from),
             };
             covered = covered.saturating_sub(1);
             self.pop_waiting(block, proxy, covered);
@@ -154,43 +140,6 @@ impl UserChain {
             Some(count @ 2..) => *count -= 1,
             _ => drop(self.waiting_payees.remove(&payee)),
         }
-    }
-
-    /// Executes the head of a queue if it can be paid.
-    fn decide_head(
-        &mut self,
-        core: &mut Core,
-        block: &mut Block,
-        proxy_number: u32,
-        refund: &WaitingRefund,
-        refuse_short: bool,
-    ) -> Head {
-        let payment = &refund.payment;
-        let hints = RowHints { debit: Some(proxy_number), credit: None };
-        let checked = core.find_parties(payment, hints, &self.proxies, &core.accounts).and_then(
-            |(_, credit)| {
-                let credits = core.accounts.row(credit).credits_after(payment.amount)?;
-                Ok((credit, credits, self.check_waiting(core, block.time, payment, credit)?))
-            },
-        );
-        let (credit, credits, writes) = match checked {
-            Ok(checked) => checked,
-            Err(refusal) => return Head::Refuse(refusal),
-        };
-        let counters = match self.proxies.row(proxy_number).after_refund(payment.amount) {
-            Ok(counters) => counters,
-            Err(refusal) if refusal.code == OutcomeCode::InsufficientFunds && !refuse_short => {
-                return Head::Wait;
-            }
-            Err(refusal) => return Head::Refuse(refusal),
-        };
-        let position = block.late_position();
-        let proxy = self.unsettled_mut(proxy_number, block);
-        proxy.counters = counters;
-        let previous_debit = std::mem::replace(&mut proxy.last, position);
-        let previous_credit = core.accounts.row_mut(credit).credit(credits, position);
-        self.write_for_policies(core, block, writes);
-        Head::Execute(moved(OutcomeCode::Committed, previous_debit, previous_credit))
     }
 
     /// Removes the head of a queue. If the queue is then empty, the next settlement can sweep the

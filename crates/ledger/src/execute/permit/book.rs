@@ -1,0 +1,140 @@
+//! Books a [`Permit`]. Nothing here can refuse, because the permit proves that all checks passed.
+
+use std::mem::replace;
+use std::slice::from_ref;
+
+use tributary_types::{Amount, ExchangeStep, Link, OutcomeCode, PaymentId, Position, Receipt};
+
+use super::{Booking, Legs, Permit, Row, Rows, TOKEN};
+use crate::execute::block::Block;
+use crate::execute::payment::moved;
+use crate::state::Core;
+use crate::user::UserChain;
+
+const CHECKED: &str = "the accounts and totals were checked for the permit";
+
+impl UserChain {
+    /// Books the payment, its further legs and its fees, in this order. Returns the payment's receipt.
+    #[inline(always)]
+    pub(crate) fn book(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        permit: Permit<'_>,
+    ) -> Receipt {
+        let Permit { payment, position, rows, leg_rows, booking, policy_writes } = permit;
+        let receipt = match booking {
+            Booking::Post => self.post(core, block, rows, payment.amount, position),
+            Booking::Send(peer) => {
+                self.send_legs(core, peer, from_ref(payment));
+                self.post(core, block, rows, payment.amount, position)
+            }
+            Booking::Queue => {
+                self.enqueue_refund(TOKEN, rows.0.number(), payment);
+                // The payee's policies are applied again, and write, when the refund is paid.
+                return moved(OutcomeCode::AwaitingFunds, Position::NONE, Position::NONE);
+            }
+            Booking::Hold(until) => core.add_hold(TOKEN, rows.0.number(), payment, until),
+            Booking::Split(legs) => {
+                let link = Link::LegOf(payment.id).to_detail();
+                self.post_legs(core, block, payment.id, legs, link, |_, _, leg| Some(leg_rows[leg]))
+            }
+            Booking::Exchange(legs, peer) => {
+                if let Some(peer) = peer {
+                    self.send_legs(core, peer, legs.all);
+                }
+                let link = ExchangeStep::Accepted.to_detail(payment.id);
+                self.post_legs(core, block, payment.id, legs, link, |this, core, leg| {
+                    this.rows_of_exchange_leg(core, &legs.all[leg], peer)
+                })
+            }
+        };
+        if let Some(writes) = policy_writes {
+            self.write_periods_and_fees(TOKEN, core, block, *writes);
+        }
+        receipt
+    }
+
+    /// Posts the submitted leg and returns its receipt. The others become the block's next late
+    /// outcomes, under ids of their own. Every receipt gets `detail`, which links them.
+    fn post_legs(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        submitted: PaymentId,
+        legs: Legs<'_>,
+        detail: Amount,
+        rows_of: impl Fn(&Self, &Core, usize) -> Option<Rows>,
+    ) -> Receipt {
+        let mut post = |core: &mut Core, block: &Block, index: usize, position| {
+            let rows = rows_of(self, core, index).expect(CHECKED);
+            Receipt { detail, ..self.post(core, block, rows, legs.all[index].amount, position) }
+        };
+        let own = legs.all.iter().position(|leg| leg.id == submitted).expect(CHECKED);
+        let own_receipt = post(core, block, own, block.position());
+        for (index, leg) in legs.all.iter().enumerate().filter(|(index, _)| *index != own) {
+            let (position, content) = (block.late_position(), legs.fingerprint.of_further_legs());
+            let receipt = post(core, block, index, position);
+            core.window.insert(leg.id, content, receipt.code, position, None);
+            block.record_late(leg.into(), receipt);
+        }
+        own_receipt
+    }
+
+    /// Debits one row, credits the other, and adds the entry at `position` to both histories.
+    #[inline(always)]
+    fn post(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        (payer, payee): Rows,
+        amount: Amount,
+        position: Position,
+    ) -> Receipt {
+        let previous_debit = match payer {
+            Row::Account(row) => {
+                let account = core.accounts.row_mut(row);
+                add_entry(&mut account.debits, &mut account.last, amount, position)
+            }
+            Row::Proxy(row) => {
+                let proxy = self.unsettled_mut(row, block);
+                proxy.counters.payments += 1;
+                add_entry(&mut proxy.counters.refunded, &mut proxy.last, amount, position)
+            }
+            Row::Control(row) => {
+                let control = core.accounts.row_mut(row);
+                control.set_totals(control.after_being_owed(amount).expect(CHECKED));
+                Position::NONE
+            }
+        };
+        let previous_credit = match payee {
+            Row::Account(row) => {
+                let account = core.accounts.row_mut(row);
+                add_entry(&mut account.credits, &mut account.last, amount, position)
+            }
+            Row::Proxy(row) => {
+                let proxy = self.unsettled_mut(row, block);
+                proxy.counters.payments += 1;
+                add_entry(&mut proxy.counters.received, &mut proxy.last, amount, position)
+            }
+            Row::Control(row) => {
+                let control = core.accounts.row_mut(row);
+                control.set_totals(control.after_owing(amount).expect(CHECKED));
+                return moved(OutcomeCode::InTransit, previous_debit, Position::NONE);
+            }
+        };
+        moved(OutcomeCode::Committed, previous_debit, previous_credit)
+    }
+}
+
+/// Adds to one total of an account. Returns the position of the previous entry in its history.
+#[inline(always)]
+pub(super) fn add_entry(
+    total: &mut Amount,
+    last: &mut Position,
+    amount: Amount,
+    position: Position,
+) -> Position {
+    *total = total.checked_add(amount).expect(CHECKED);
+    replace(last, position)
+}

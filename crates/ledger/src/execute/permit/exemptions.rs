@@ -1,0 +1,113 @@
+//! Every way to get a [`Permit`] without all checks of [`UserChain::permit`], each with its reason.
+
+use std::slice::from_ref;
+
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, ChainId, Position};
+
+use super::{Booking, Legs, Permit, Row, Rows, TOKEN, Token};
+use crate::compliance::sum_of;
+use crate::execute::block::Block;
+use crate::execute::payment::PaymentContext;
+use crate::refusal::{Refusal, RuleBroken};
+use crate::state::Core;
+use crate::terms::Hold;
+use crate::user::UserChain;
+
+impl<'a> Permit<'a> {
+    /// The shortcut for most payments: [`super::Plan::ToMerchant`] on a chain without policies.
+    #[inline(always)]
+    pub(crate) fn without_policies(
+        chain: &UserChain,
+        core: &mut Core,
+        context: &PaymentContext<'a>,
+    ) -> Result<Self, Refusal> {
+        debug_assert!(core.compliance.policies().is_empty());
+        let payment = context.payment;
+        let (payer, proxy) =
+            core.find_parties(payment, context.row_hints, &core.accounts, &chain.proxies)?;
+        context.check_owner(core.accounts.row(payer), core)?;
+        core.debits_after(payer, payment.amount)?;
+        chain.proxies.row(proxy).after_payment(payment.amount)?;
+        core.take_headroom(TOKEN, payment)?;
+        Ok(Self::to_post(payment, (Row::Account(payer), Row::Proxy(proxy)), context.position))
+    }
+
+    /// Takes the legs out of a hold that covers them. The hold has passed the owner's signature and
+    /// the policies, and has reserved the money and the headroom.
+    pub(crate) fn for_capture(
+        chain: &UserChain,
+        core: &mut Core,
+        context: &PaymentContext<'a>,
+        hold: Hold,
+        legs: Legs<'a>,
+    ) -> Result<Self, Refusal> {
+        let leg_rows = chain.find_split_rows(core, context, legs.all)?;
+        let (rows, amount) = (leg_rows[leg_rows.len() - 1], sum_of(legs.all));
+        core.accounts.row(rows.0.number()).debits_after(amount)?;
+        core.release_hold(hold, amount);
+        core.compliance.leave_out_of_totals(hold.payer, amount);
+        core.take_checked_headroom(TOKEN, legs.all);
+        let permit = Self::to_post(context.payment, rows, context.position);
+        Ok(Self { leg_rows, booking: Booking::Split(legs), ..permit })
+    }
+
+    /// A fee's funds and headroom were checked together with the payment that caused it.
+    pub(crate) fn for_fee(
+        token: Token,
+        core: &mut Core,
+        block: &Block,
+        fee: &'a Payment,
+        (payer, proxy): (u32, u32),
+    ) -> Self {
+        core.take_checked_headroom(token, from_ref(fee));
+        core.compliance.leave_out_of_totals(fee.debit, fee.amount);
+        Self::to_post(fee, (Row::Account(payer), Row::Proxy(proxy)), block.late_position())
+    }
+
+    /// No owner, freeze or policy can stop a regulator. A seizure stays within one institution, so
+    /// it needs no headroom.
+    pub(crate) fn for_seizure(
+        chain: &UserChain,
+        core: &mut Core,
+        block: &Block,
+        seizure: &'a Payment,
+        (payer, proxy): (u32, u32),
+    ) -> Result<Self, Refusal> {
+        core.accounts.row(payer).debits_after(seizure.amount)?;
+        chain.proxies.row(proxy).after_payment(seizure.amount)?;
+        core.compliance.leave_out_of_totals(seizure.debit, seizure.amount);
+        Ok(Self::to_post(seizure, (Row::Account(payer), Row::Proxy(proxy)), block.late_position()))
+    }
+
+    /// After the reply of `peer`, money in transit goes back to its payer or on to a dealer. It was
+    /// checked when it was sent and has nowhere else to go, so no status or policy can stop it.
+    pub(crate) fn for_end_of_transit(
+        chain: &UserChain,
+        core: &Core,
+        block: &Block,
+        (peer, payment): (ChainId, &'a Payment),
+        to: AccountId,
+    ) -> Result<Self, RuleBroken> {
+        let rows = core.control(peer, payment.asset).map(Row::Control).zip(chain.row_of(core, to));
+        let (control, payee) =
+            rows.ok_or(RuleBroken("refusal of a transfer that was never sent"))?;
+        let fits = match payee {
+            // Returned money may exceed the usual limit of a total.
+            Row::Account(row) => {
+                core.accounts.row(row).credits.checked_add(payment.amount).is_some()
+            }
+            _ => chain.check_credit(core, payee, payment.amount).is_ok(),
+        };
+        if !fits || chain.check_debit(core, control, payment.amount).is_err() {
+            return Err(RuleBroken("returned money that overflows a total"));
+        }
+        Ok(Self::to_post(payment, (control, payee), block.late_position()))
+    }
+
+    #[inline(always)]
+    fn to_post(payment: &'a Payment, rows: Rows, position: Position) -> Self {
+        let (leg_rows, booking) = (Vec::new(), Booking::Post);
+        Self { payment, position, rows, leg_rows, booking, policy_writes: None }
+    }
+}

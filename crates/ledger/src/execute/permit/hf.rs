@@ -1,0 +1,96 @@
+//! Checks and books a payment on the HF chain, whose parties are merchants and issuers.
+
+use tributary_types::{Amount, OutcomeCode, Position, Receipt, TimeMs};
+
+use super::book::add_entry;
+use super::{TOKEN, fits};
+use crate::execute::movement::HfMovement::{self, HfToHf, HfToIssuer, IssuerToHf};
+use crate::execute::payment::{PaymentContext, moved};
+use crate::hf::HfChain;
+use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::account::credits_after;
+use crate::state::merchant::Merchant;
+
+/// Proves that a payment has passed its checks.
+#[must_use = "the payment has taken its clearing headroom, so it must be booked"]
+pub(crate) struct HfPermit {
+    movement: HfMovement,
+    rows: (u32, u32),
+    amount: Amount,
+    position: Position,
+}
+
+impl HfChain {
+    /// Checks parties, funds, policies and clearing headroom. This order is part of consensus.
+    pub(crate) fn permit(
+        &self,
+        core: &mut Core,
+        time: TimeMs,
+        movement: HfMovement,
+        context: &PaymentContext<'_>,
+    ) -> Result<HfPermit, Refusal> {
+        let PaymentContext { payment, row_hints, position, .. } = *context;
+        let (issuers, merchants, amount) = (&core.accounts, &self.merchants, payment.amount);
+        let (payer, payee) = match movement {
+            HfToHf => core.find_parties(payment, row_hints, merchants, merchants)?,
+            IssuerToHf => core.find_parties(payment, row_hints, issuers, merchants)?,
+            HfToIssuer => core.find_parties(payment, row_hints, merchants, issuers)?,
+        };
+        match movement {
+            HfToHf | HfToIssuer => merchants.row(payer).debits_after(core, amount)?,
+            IssuerToHf => issuers.row(payer).debits_after(amount)?,
+        };
+        match movement {
+            HfToHf | IssuerToHf => credits_after(merchants.row(payee).credits, amount)?,
+            HfToIssuer => issuers.row(payee).credits_after(amount)?,
+        };
+        core.merchant_policies(TOKEN, context, time)?;
+        core.take_headroom_and_supply(TOKEN, payment)?;
+        Ok(HfPermit { movement, rows: (payer, payee), amount, position })
+    }
+
+    pub(crate) fn book(&mut self, core: &mut Core, permit: HfPermit) -> Receipt {
+        let HfPermit { movement, rows: (payer, payee), amount, position } = permit;
+        let previous_debit = if movement == IssuerToHf {
+            let issuer = core.accounts.row_mut(payer);
+            add_entry(&mut issuer.debits, &mut issuer.last, amount, position)
+        } else {
+            let merchant = self.merchants.row_mut(payer);
+            add_entry(&mut merchant.debits, &mut merchant.last, amount, position)
+        };
+        let previous_credit = if movement == HfToIssuer {
+            let issuer = core.accounts.row_mut(payee);
+            add_entry(&mut issuer.credits, &mut issuer.last, amount, position)
+        } else {
+            let merchant = self.merchants.row_mut(payee);
+            add_entry(&mut merchant.credits, &mut merchant.last, amount, position)
+        };
+        moved(OutcomeCode::Committed, previous_debit, previous_credit)
+    }
+}
+
+impl HfPermit {
+    /// No freeze or policy can stop a regulator. A seizure stays within one institution, so it
+    /// needs no headroom. The caller has checked the funds.
+    pub(crate) fn for_seizure(
+        chain: &HfChain,
+        (payer, payee): (u32, u32),
+        amount: Amount,
+        position: Position,
+    ) -> Result<Self, Refusal> {
+        fits(chain.merchants.row(payer).debits.checked_add(amount))?;
+        credits_after(chain.merchants.row(payee).credits, amount)?;
+        Ok(Self { movement: HfToHf, rows: (payer, payee), amount, position })
+    }
+}
+
+impl Merchant {
+    fn debits_after(&self, core: &Core, amount: Amount) -> Result<Amount, Refusal> {
+        let available = core.compliance.restrictions.unblocked(self.id, self.available());
+        if available < amount {
+            return Err(Refusal::insufficient(available));
+        }
+        self.debits.checked_add(amount).ok_or(OutcomeCode::AmountOverflow.into())
+    }
+}
