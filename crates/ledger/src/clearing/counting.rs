@@ -1,4 +1,5 @@
-//! Counts payments between institutions, and refuses those that exceed a share.
+//! Counts payments between institutions, and refuses those that exceed the paying institution's
+//! headroom: what it may still owe others. Each chain has its own share of that headroom.
 //!
 //! A function here that can refuse is the last check of its payment, and also its first write. A payment
 //! that ends later reserves its amount now, so its end is never refused.
@@ -62,7 +63,7 @@ impl Tally {
 }
 
 impl Core {
-    /// For a payment that commits now, and neither issues nor redeems.
+    /// Moves headroom from the payer's institution to the payee's, for a payment that commits now.
     #[inline(always)]
     pub(crate) fn take_headroom(&mut self, _: Token, payment: &Payment) -> Result<(), Refusal> {
         let Some(flow) = Flow::of(payment) else { return Ok(()) };
@@ -78,7 +79,7 @@ impl Core {
         Ok(())
     }
 
-    /// As [`Core::take_headroom`], for any kind of payment.
+    /// As [`Core::take_headroom`], but issuing and redeeming also change the asset's supply.
     pub(crate) fn take_headroom_and_supply(
         &mut self,
         token: Token,
@@ -102,7 +103,7 @@ impl Core {
         Ok(())
     }
 
-    /// For the legs of a split: all or none.
+    /// Takes headroom for all legs of a split, or for none.
     pub(crate) fn take_split_headroom(
         &mut self,
         token: Token,
@@ -113,7 +114,7 @@ impl Core {
         Ok(())
     }
 
-    /// For the legs of an exchange, each in another asset: all or none.
+    /// Takes headroom for all legs of an exchange, or for none. Legs in transit only reserve it.
     pub(crate) fn take_exchange_headroom(
         &mut self,
         token: Token,
@@ -135,7 +136,7 @@ impl Core {
         Ok(())
     }
 
-    /// For payments of one payer and asset together. It takes no headroom.
+    /// Checks that payments of one payer and asset fit the headroom together, without taking it.
     pub(crate) fn check_headroom(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
         let flows = legs.iter().filter_map(Flow::of);
         let Some(all) = flows.reduce(|sum, leg| Flow { amount: sum.amount + leg.amount, ..sum })
@@ -148,7 +149,7 @@ impl Core {
         self.check_share(&legs[0], Some(all.payer), all.amount)
     }
 
-    /// For a hold, a refund that must wait, and a transfer to another chain.
+    /// Reserves headroom for what ends later: a hold, a queued refund or a transfer to another chain.
     pub(crate) fn reserve_headroom(&mut self, _: Token, payment: &Payment) -> Result<(), Refusal> {
         let Some(flow) = Flow::of(payment) else { return Ok(()) };
         if !self.rules.version.has_clearing {
@@ -165,7 +166,7 @@ impl Core {
         Ok(())
     }
 
-    /// A waiting refund or a transfer has its final outcome.
+    /// Frees what a queued refund or a transfer has reserved, and takes it if the payment committed.
     pub(crate) fn end_headroom_reservation(&mut self, payment: &Payment, code: OutcomeCode) {
         self.change_reserved(Flow::of(payment), -1);
         if code.is_committed() {
@@ -173,7 +174,7 @@ impl Core {
         }
     }
 
-    /// This part of a hold is captured, voided or over.
+    /// Frees the headroom of the part of a hold that is captured, voided or expired.
     pub(crate) fn free_headroom_of(&mut self, hold: &Hold, amount: Amount) {
         self.change_reserved(Flow::held(hold, amount), -1);
     }
@@ -200,7 +201,8 @@ impl Core {
         }
     }
 
-    /// Clients repeat a payment that lacked headroom. Later ones of its accounts must not overtake it.
+    /// Refuses a payment if an earlier one of its accounts in this batch lacked headroom. The client
+    /// retries that one, and must not find it overtaken.
     #[inline(always)]
     pub(crate) fn check_headroom_queue(
         &mut self,
@@ -260,7 +262,8 @@ impl Core {
         OutcomeCode::NoHeadroom.into()
     }
 
-    /// A scheme raises the rules only at the end of the block that brings it.
+    /// Refuses if clearing is enforced but the chain does not count yet. That lasts until the end of
+    /// the block that delivers the clearing scheme.
     fn check_uncounted(&self, flow: Flow) -> Result<(), Refusal> {
         ensure(
             self.tallies.scheme(flow.asset).is_none_or(|it| !it.is_enforced),

@@ -38,12 +38,12 @@ pub(crate) struct PolicyInput<'a> {
 /// What must be written once the payment is booked.
 #[derive(Debug, Default)]
 pub(crate) struct PolicyWrites {
-    /// By the row of the account.
+    /// The new day and month for limits, by the row of the account.
     pub(super) periods: Vec<(u32, Periods)>,
     pub(super) fees: Option<DueFees>,
 }
 
-/// Nearly always there is nothing to write.
+/// The writes are boxed, because nearly always there are none.
 pub(crate) type Checked = Result<Option<Box<PolicyWrites>>, Refusal>;
 
 impl UserChain {
@@ -85,7 +85,7 @@ impl UserChain {
         Ok(writes)
     }
 
-    /// For a refund or payout that has waited.
+    /// Applies the payee's policies again to a refund or payout that has waited for funds.
     #[inline]
     pub(crate) fn queued_refund_policies(
         &self,
@@ -100,7 +100,7 @@ impl UserChain {
         self.payee_policies(token, core, time, payout.as_ref().unwrap_or(payment), payee)
     }
 
-    /// For a transfer that arrives.
+    /// Applies the policies to the customer in the row `payee`, who receives the payment.
     #[inline]
     pub(crate) fn payee_policies(
         &self,
@@ -134,7 +134,8 @@ impl UserChain {
         }
     }
 
-    /// About the customer in this row. Also returns its new periods, if a rule needs them.
+    /// Evaluates the policies for the customer in this row. If a new day or month has begun and a
+    /// limit needs it, also returns the new periods.
     #[inline(always)]
     pub(super) fn rule_on(
         &self,
@@ -171,7 +172,7 @@ impl UserChain {
 }
 
 impl Core {
-    /// For a payment on the HF chain.
+    /// Applies the policies to a payment on the HF chain. None applies to a paying issuer.
     #[inline]
     pub(crate) fn merchant_policies(
         &self,
@@ -187,7 +188,7 @@ impl Core {
         self.check_approvals(context, &ruling.approvals, time)
     }
 
-    /// Empty unless a merchant pays.
+    /// Evaluates the policies for a paying merchant. The ruling is empty for any other payer.
     pub(super) fn rule_on_merchant(&self, legs: &[Payment]) -> Ruling {
         if legs[0].debit.class() != AccountClass::Hf {
             return Ruling::default();

@@ -102,12 +102,12 @@ impl Compliance {
     /// A hold counts towards the limits from now on. Its void or expiry gives no room back.
     #[inline]
     pub(crate) fn count_hold(&mut self, payer: AccountId, amount: Amount) {
-        self.leave_out_of_totals(payer, Amount::new(amount.get().wrapping_neg()));
+        self.exclude_from_limits(payer, Amount::new(amount.get().wrapping_neg()));
     }
 
     /// A debit of this amount does not count towards the limits.
     #[inline]
-    pub(crate) fn leave_out_of_totals(&mut self, payer: AccountId, amount: Amount) {
+    pub(crate) fn exclude_from_limits(&mut self, payer: AccountId, amount: Amount) {
         self.shift(payer, |period| period.debits = period.debits.wrapping_add(amount.get()));
     }
 

@@ -32,6 +32,7 @@ impl Ledger {
         self.once(block, context.payment.id, content, item, |this, block| this.pay(block, context))
     }
 
+    /// Answers a known idempotency key with its first outcome, or else executes the payment.
     /// `is_proved` tells whether the proof in a refund's terms holds.
     #[inline(never)]
     pub(super) fn run_payment_with_terms(
@@ -59,7 +60,7 @@ impl Ledger {
             )
         };
         if let Some(key) = &key {
-            // Keys move with their slot. Ids stay.
+            // Idempotency keys migrate with their slot, so only its present chain may answer for one.
             if self.core.shape.has_moves() {
                 self.core.check_slot(item.account)?;
             }
@@ -86,14 +87,20 @@ impl Ledger {
             let receipt = result.unwrap_or_else(Receipt::from);
             // A malformed payment is refused before its slot is checked. Its key would hide the true
             // one once that slot moves here.
-            let is_stray = !receipt.code.is_committed()
+            let is_for_other_chain = !receipt.code.is_committed()
                 && this.core.rules.version.has_sealed_pages
                 && this.core.check_slot(item.account).is_err();
-            this.core.terms.remember(payment.id, key.filter(|_| !is_stray), terms, &receipt);
+            this.core.terms.remember(
+                payment.id,
+                key.filter(|_| !is_for_other_chain),
+                terms,
+                &receipt,
+            );
             Ok(receipt)
         };
         let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);
-        // A key outlives the id of its first use. So this id is retired, or was used without the key.
+        // The id is known but the key is not, although a key outlives the id of its first use. So
+        // this is no retry: the id is retired, or was used without the key.
         if receipt.replay && key.is_some() {
             return Err(OutcomeCode::IdReused.into());
         }
@@ -111,7 +118,7 @@ impl Ledger {
         self.check_purpose(context, purpose)?;
         let core = &mut self.core;
         match purpose {
-            // These check their turn themselves.
+            // These check later whether an earlier payment waits for clearing headroom.
             Purpose::Plain | Purpose::Exchange(_) => {}
             // The money of an open hold is set aside, so its end waits for no other payment.
             _ if purpose
@@ -181,6 +188,7 @@ impl Ledger {
         context.check_amount(&self.core)
     }
 
+    /// Hands a plain payment to this kind of chain, which gets a permit for it and books it.
     #[inline(always)]
     fn pay(&mut self, block: &mut Block, context: &PaymentContext<'_>) -> Result<Receipt, Refusal> {
         let core = &mut self.core;

@@ -1,4 +1,4 @@
-//! The one guard for ids. Every payment and operation passes it, so that no id executes twice.
+//! The guard against duplicate ids. Every payment and operation passes it, so that no id executes twice.
 //!
 //! ```text
 //! may this chain execute it now? → is its id new? → execute → remember the outcome
@@ -16,7 +16,8 @@ impl Ledger {
     /// Calls `execute` if the id is new. An id that is known with the same content gets its stored
     /// outcome, marked as a replay.
     ///
-    /// `item` tells which users it concerns, if any. It is called only once slots have moved.
+    /// `item` names the customers concerned, if any. It is called only after slots have migrated
+    /// between chains, to check that no other chain has these customers or has executed the id.
     #[inline(always)]
     pub(crate) fn once(
         &mut self,

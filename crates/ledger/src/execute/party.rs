@@ -19,7 +19,7 @@ use crate::state::account::Account;
 use crate::state::merchant::Merchant;
 use crate::state::proxy::Proxy;
 
-/// What the check reads of one account. The payment has its id.
+/// What the check reads of one account, besides the account id in the payment.
 #[derive(Debug, Clone, Copy)]
 pub struct Party {
     pub asset: AssetId,

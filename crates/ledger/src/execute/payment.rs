@@ -25,7 +25,7 @@ pub(crate) struct PaymentContext<'a> {
     /// The institution that signed the batch.
     pub(crate) institution: InstitutionId,
     pub(crate) owner_signature: Option<PaymentSignature<'a>>,
-    /// With the time until which the chain will keep their key.
+    /// The payment's terms, and the time until which the chain will keep their idempotency key.
     pub(crate) terms: Option<&'a (&'a Terms, Option<TimeMs>)>,
     /// Whether its terms have a valid joint signature, which takes the place of the owner's.
     pub(crate) is_signed_jointly: bool,
@@ -45,7 +45,7 @@ pub(crate) struct RowHints {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PaymentSignature<'a> {
     pub(crate) signature: &'a Signature,
-    /// The signature covers them too.
+    /// The payment's terms, which the signature covers too.
     pub(crate) terms: Option<&'a Terms>,
     pub(crate) result: Option<SignatureResult>,
 }

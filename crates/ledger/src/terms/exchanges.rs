@@ -83,7 +83,7 @@ impl UserChain {
         Ok(rows.expect("both parties were found above"))
     }
 
-    /// Besides a request for a float that is too low, it changes nothing.
+    /// Checks every leg's funds and totals. Its only write is to request a float that is too low.
     pub(crate) fn check_exchange_funds(
         &mut self,
         core: &mut Core,

@@ -222,7 +222,7 @@ impl Core {
         }
     }
 
-    /// Works whatever the status of the accounts is.
+    /// Cancels the rest of a hold, even if an account is frozen or closed.
     pub(crate) fn void(
         &mut self,
         block: &Block,

@@ -1,6 +1,6 @@
-//! Callers' keys: the same key gets the same answer for as long as the chain keeps it.
+//! Idempotency keys: the same key gets the same answer for as long as the chain keeps it.
 //!
-//! A key is stored in the block that decides its payment. When there is no room, payments with new
+//! A key is stored in the block that decides its payment. At capacity, payments with new
 //! keys are refused. No key is forgotten before its time.
 
 use std::ops::RangeInclusive;
@@ -133,7 +133,7 @@ impl KeptKey {
         self.content == content.short()
     }
 
-    /// `None` after the highest tag.
+    /// The next possible tag, or `None` if this key has the highest.
     pub(crate) const fn tag_after(&self) -> Option<u128> {
         self.tag.checked_add(1)
     }
@@ -183,7 +183,7 @@ impl Core {
         self.terms.sealed.finish(&self.search_key(tag, institution, time))
     }
 
-    /// Whatever the table has now, since that entry may expire before the payment's turn.
+    /// Adds the disk reads even if the key is in memory now: it may expire before the payment runs.
     pub(super) fn add_reads_of_key(&self, scope: &KeyScope, reads: &mut Vec<Read>) {
         self.add_reads_of_tag(scope.tag(true), scope.institution, reads);
     }
@@ -199,12 +199,12 @@ impl Core {
         }
     }
 
-    /// Those of the table.
+    /// Returns the keys of these slots that are still in memory.
     pub(crate) fn keys_of(&self, slots: SlotRange) -> impl Iterator<Item = &KeptKey> {
         self.terms.keys.range(tags(slots.first.get(), slots.last.get()))
     }
 
-    /// So one institution's references cost no other a read.
+    /// Skips logs without keys of this institution, to avoid a disk read.
     fn logs_with_keys(&self, institution: InstitutionId) -> impl Iterator<Item = LogId> {
         let has_keys = move |id: &LogId| self.terms.sealed.log(*id).count(institution) > 0;
         [LogId::Keys, LogId::References].into_iter().filter(has_keys)
@@ -321,7 +321,7 @@ impl SlotRow for KeptKey {
     const TURN: u8 = 3;
     const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Keys;
 
-    /// Without [`Core::issuer_keys_to_send`].
+    /// Does not count the copies from [`Core::issuer_keys_to_send`].
     fn count(core: &Core, slots: SlotRange) -> usize {
         let (issuer_keys, is_copied) = (core.issuer_keys(), core.terms.giving.get().is_some());
         let keys = core.keys_of(slots);

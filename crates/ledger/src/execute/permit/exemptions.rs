@@ -46,7 +46,7 @@ impl<'a> Permit<'a> {
         let (rows, amount) = (leg_rows[leg_rows.len() - 1], sum_of(legs.all));
         core.accounts.row(rows.0.number()).debits_after(amount)?;
         core.release_hold(hold, amount);
-        core.compliance.leave_out_of_totals(hold.payer, amount);
+        core.compliance.exclude_from_limits(hold.payer, amount);
         core.take_checked_headroom(TOKEN, legs.all);
         let permit = Self::to_post(context.payment, rows, context.position);
         Ok(Self { leg_rows, booking: Booking::Split(legs), ..permit })
@@ -61,7 +61,7 @@ impl<'a> Permit<'a> {
         (payer, proxy): (u32, u32),
     ) -> Self {
         core.take_checked_headroom(token, from_ref(fee));
-        core.compliance.leave_out_of_totals(fee.debit, fee.amount);
+        core.compliance.exclude_from_limits(fee.debit, fee.amount);
         Self::to_post(fee, (Row::Account(payer), Row::Proxy(proxy)), block.late_position())
     }
 
@@ -76,7 +76,7 @@ impl<'a> Permit<'a> {
     ) -> Result<Self, Refusal> {
         core.accounts.row(payer).debits_after(seizure.amount)?;
         chain.proxies.row(proxy).after_payment(seizure.amount)?;
-        core.compliance.leave_out_of_totals(seizure.debit, seizure.amount);
+        core.compliance.exclude_from_limits(seizure.debit, seizure.amount);
         Ok(Self::to_post(seizure, (Row::Account(payer), Row::Proxy(proxy)), block.late_position()))
     }
 
