@@ -20,7 +20,7 @@ const SEEDS: u64 = 12;
 const STEPS: usize = 250;
 
 /// An xorshift64* generator. The same seed gives the same run.
-struct Random(u64);
+pub struct Random(pub u64);
 
 impl Random {
     fn below(&mut self, limit: usize) -> usize {
@@ -31,7 +31,7 @@ impl Random {
         usize::try_from(value).unwrap() % limit
     }
 
-    fn pick<T: Copy>(&mut self, from: &[T]) -> T {
+    pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[self.below(from.len())]
     }
 }

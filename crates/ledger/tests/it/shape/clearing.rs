@@ -1,6 +1,7 @@
 //! Positions and cover. The bank's customers pay the other institution, which is also the agent.
 
 mod shares;
+mod shortcut;
 mod windows;
 
 use tributary_chain::clearing::WirePurpose::*;
