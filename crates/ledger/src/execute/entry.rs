@@ -99,8 +99,7 @@ impl Ledger {
             Ok(receipt)
         };
         let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);
-        // The id is known but the key is not, although a key outlives the id of its first use. So
-        // this is no retry: the id is retired, or was used without the key.
+        // A retry would have found its key. So this id is retired, or was used without the key.
         if receipt.replay && key.is_some() {
             return Err(OutcomeCode::IdReused.into());
         }
