@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Chain {{ $labels.chain }} had three validators or more, and has {{ $value }}."
-          description: "One fault stops it. Run `tributary validator add`."
+          description: "One fault stops it. Run `tributary validators add`."
       - alert: TributaryOldRules
         expr: >-
           max by (chain) (tributary_chain_lacks_terms) == 1
@@ -299,7 +299,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Chain {{ $labels.chain }} has over 1.5 times the mean load of the user chains."
-          description: "`tributary chain balance --dry-run` shows which slots to move."
+          description: "`tributary chains balance --dry-run` shows which slots to move."
       - alert: TributaryDiskAlmostFull
         expr: >-
           min by (instance) (tributary_disk_free_bytes) < 2 * 1024 ^ 3

@@ -76,7 +76,7 @@ pub async fn invite(database: &Database, actor: &str, name: &str, grant: &Grant)
         (checked_name(name)?, grant.checked_json()?, database.people().await?);
     let exists = || {
         PeopleError::Refused(format!(
-            "{name} exists already: `tributary people reset` makes a new invitation"
+            "{name} exists already: `tributary team reset` makes a new invitation"
         ))
     };
     if all.iter().any(|it| it.name == name) {

@@ -42,7 +42,7 @@ const _: () = assert!(
 pub struct GatewaySettings {
     /// The `client.toml` with which the gateway reaches the cluster, as a front-end or an auditor.
     pub client: PathBuf,
-    /// The directory in which `tributary api keys create` stores the hashes of API keys.
+    /// The directory in which `tributary api-keys create` stores the hashes of API keys.
     pub api_keys: PathBuf,
     /// The address of the HTTP API and the pages.
     pub listen: SocketAddr,

@@ -49,7 +49,7 @@ pub async fn list(visit: Visit) -> Outcome {
         @if page.is_none() { "This list cannot be shown just now. The search at the top still finds a whole account name or id." }
         @else if page.as_ref().is_some_and(|it| it.next.is_some()) { "None so far. More customers are not searched yet." }
         @else if search.is_some() || cursor.is_some() { "Nothing fits." }
-        @else { "There is none yet. " (cell::command("tributary accounts open ann")) }
+        @else { "There is none yet. " (cell::command("tributary customers open ann")) }
     };
     let content = html! {
         h1 { "Customers" }

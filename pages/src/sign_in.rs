@@ -154,8 +154,8 @@ fn page(status: StatusCode, next: &str, name: Option<&str>, error: Option<String
                 button { "Sign in with the key" }
             }
             p.quiet #about-key {
-                "Your provider invites you with " code { "tributary people invite" }
-                ", or makes a key with " code { "tributary api keys create" } "."
+                "Your provider invites you with " code { "tributary team invite" }
+                ", or makes a key with " code { "tributary api-keys create" } "."
             }
         }
     };

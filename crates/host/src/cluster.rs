@@ -25,7 +25,7 @@ pub enum ClusterError {
     #[error("birth file {path} proves no chains of this genesis: {reason}")]
     Birth { path: String, reason: String },
     #[error(
-        "chain {0} is not in the genesis: set `birth` to a new file of `tributary chain birth`"
+        "chain {0} is not in the genesis: set `birth` to a new file of `tributary chains birth`"
     )]
     NoBirth(ChainId),
     #[error("{0}")]

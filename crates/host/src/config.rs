@@ -45,7 +45,7 @@ pub struct NodeConfig {
     pub name: String,
     /// The cluster's `genesis.json`.
     pub genesis: PathBuf,
-    /// The HF chain's proof of the added chains that this node hosts, from `tributary chain birth`.
+    /// The HF chain's proof of the added chains that this node hosts, from `tributary chains birth`.
     /// Chains of the genesis need none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub birth: Option<PathBuf>,

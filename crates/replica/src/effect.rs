@@ -187,7 +187,7 @@ pub enum Fatality {
     },
     #[error(
         "key {found} is not validator {validator}'s registered key {expected}: start the node with \
-         that key, or run `tributary validator abort`"
+         that key, or run `tributary validators abort`"
     )]
     WrongKey { validator: u16, expected: PublicKey, found: PublicKey },
     /// A bug.

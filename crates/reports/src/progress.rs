@@ -105,7 +105,7 @@ pub fn of_move(shape: &ShapeView, open: &Move) -> Progress {
         _ if now <= open.not_before.plus_ms(1_000) => {
             format!("its limit of {} accounts per second", open.accounts_per_second)
         }
-        _ => "a full or frozen channel of the HF chain: see `chain list`".to_owned(),
+        _ => "a full or frozen channel of the HF chain: see `chains list`".to_owned(),
     };
     Progress {
         kind: "move",
@@ -131,7 +131,7 @@ fn of_step(step: &Step) -> String {
 const fn of_obstacle(obstacle: Obstacle) -> &'static str {
     match obstacle {
         Obstacle::PendingPayments => "open transfers or refunds of some slots",
-        Obstacle::Channel => "a full or frozen channel between the two chains: see `chain list`",
+        Obstacle::Channel => "a full or frozen channel between the two chains: see `chains list`",
         Obstacle::SlotTooLarge => {
             "`rules upgrade` or an abort, once the rest has moved: a slot is too large to move"
         }

@@ -15,11 +15,11 @@ pub fn check_plan(
     let chain = engine.chain;
     ensure!(
         engine.stage != EngineStage::BftOrdered,
-        "chain {chain} is switching its engine: wait, or withdraw that with `chain engine {chain} raft`"
+        "chain {chain} is switching its engine: wait, or withdraw that with `chains engine {chain} raft`"
     );
     ensure!(
         engine.kind().is_raft() || numbers_after(now, add, remove).len() >= BFT_VALIDATORS_MIN,
-        "chain {chain} runs bft, which needs {BFT_VALIDATORS_MIN} validators: use `validator replace`"
+        "chain {chain} runs bft, which needs {BFT_VALIDATORS_MIN} validators: use `validators replace`"
     );
     if let Some(number) = remove {
         ensure!(number < now.next_number, "chain {chain} has no validator {number}");
@@ -30,7 +30,7 @@ pub fn check_plan(
     let remove = remove.filter(|number| now.key_of(*number).is_some());
     if now.change.is_some_and(|open| (now.joining(), open.remove) != (add, remove)) {
         bail!(
-            "chain {chain} has another change under way: wait, or `validator abort --chain {chain}`"
+            "chain {chain} has another change under way: wait, or `validators abort --chain {chain}`"
         );
     }
     Ok(())
@@ -77,9 +77,9 @@ fn check_switch(engine: &ChainEngine, now: &Validators) -> Result<()> {
         "chain {chain} is changing its validators: wait until `operations list` no longer shows that"
     );
     let advice = match count < BFT_VALIDATORS_MIN {
-        true => format!("Run `validator add --chain {chain}` first"),
+        true => format!("Run `validators add --chain {chain}` first"),
         false => {
-            format!("Use `validator remove N --chain {chain}`, and add others after the switch")
+            format!("Use `validators remove N --chain {chain}`, and add others after the switch")
         }
     };
     ensure!(

@@ -47,7 +47,7 @@ macro_rules! limits {
     };
 }
 
-const SPREAD: &str = "Add a chain with `tributary chain add --take-share`";
+const SPREAD: &str = "Add a chain with `tributary chains add --take-share`";
 const CHECK_RELAYS: &str = "Check the relays and the other chain";
 const BUNDLE: &str = "No setting raises this limit: record one list of many fingerprints instead";
 const FIND_CALLER: &str = "Find the caller that takes so much, or run another gateway";

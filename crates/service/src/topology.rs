@@ -133,7 +133,7 @@ pub struct ObserverEntry<A = SocketAddr> {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(deserialize = "A: Deserialize<'de>"))]
 pub struct Topology<A = SocketAddr> {
-    /// Whether any chain uses the engine `bft`. `chain engine` sets it, here or in the ledger. An empty replica
+    /// Whether any chain uses the engine `bft`. `chains engine` sets it, here or in the ledger. An empty replica
     /// then never follows a Raft leader without witnesses. Releases 0.1 and 0.2 refuse this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub uses_bft: bool,

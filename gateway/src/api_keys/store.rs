@@ -81,7 +81,7 @@ impl KeyStore {
                 tracing::warn!("{error:#}");
                 return Ok(Some(format!(
                     "the key's file cannot be deleted, so gateways that do not use this database \
-                     still accept it: run `tributary api keys revoke {id}` as the directory's owner"
+                     still accept it: run `tributary api-keys revoke {id}` as the directory's owner"
                 )));
             }
         };
@@ -153,7 +153,7 @@ impl KeyStore {
         ensure!(
             missing.is_empty(),
             "{} lacks the files of the API keys {missing}: put them there, or end each with \
-             `tributary api keys revoke ID`",
+             `tributary api-keys revoke ID`",
             self.files.directory.display()
         );
         Ok(())

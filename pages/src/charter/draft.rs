@@ -178,7 +178,7 @@ async fn engine(visit: &Visit) -> Outcome<Draft> {
     } else if !sample.topology.uses_bft {
         return Err(Failure::wrong(format!(
             "A cluster's first switch also changes its topology, which a page cannot do. Run \
-             `tributary propose -- chain engine {chain} bft`."
+             `tributary propose -- chains engine {chain} bft`."
         )));
     }
     let order = ValidatorOrder::Engine(EngineKind::Bft);

@@ -44,12 +44,12 @@ pub async fn page(visit: Visit) -> Outcome {
             @if let Some(keys) = &keys {
                 (keys)
                 @if known.len() > KEYS_SHOWN_MAX {
-                    p.quiet { "These are the oldest " (KEYS_SHOWN_MAX) ". For all: " (cell::command("tributary api keys list")) }
+                    p.quiet { "These are the oldest " (KEYS_SHOWN_MAX) ". For all: " (cell::command("tributary api-keys list")) }
                 }
                 p.quiet {
                     "Each key may have " (bytes((BYTES_UNDER_WAY_MAX / KEY_SHARE_DIVISOR) as u64)) " of requests and "
                     (cell::count((LONG_REPLIES_MAX / KEY_SHARE_DIVISOR) as u64, "stream")) " under way. To end one at once, with its sessions: "
-                    (cell::command("tributary api keys revoke ID"))
+                    (cell::command("tributary api-keys revoke ID"))
                 }
             } @else { p.empty { "A key with the scope admin shows them." } }
         }

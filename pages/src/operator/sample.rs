@@ -154,7 +154,7 @@ impl Sample {
         );
         Some(
             Finding::error(format!("channel {from} {to}"), text)
-                .with_command("tributary chain list"),
+                .with_command("tributary chains list"),
         )
     }
 }

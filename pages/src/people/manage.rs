@@ -37,8 +37,8 @@ pub async fn list(visit: Visit) -> Outcome {
     let content = html! {
         (table.or(html! { "Nobody signs in by name yet. " a href={ (URL) "/invite" } { "Invite the first person" } "." }))
         section {
-            p.quiet { "To change a role or its limits: " (cell::command("tributary people role NAME --role ROLE")) }
-            p.quiet { "After a lost password or phone: " (cell::command("tributary people reset NAME")) }
+            p.quiet { "To change a role or its limits: " (cell::command("tributary team role NAME --role ROLE")) }
+            p.quiet { "After a lost password or phone: " (cell::command("tributary team reset NAME")) }
         }
     };
     show(&visit, "People", Some(&table), &content)

@@ -29,7 +29,7 @@ pub async fn list(visit: Visit) -> Outcome {
             cell::number((*newest).into()),
         ]);
     }
-    let empty = html! { "There is none yet. " (cell::command("tributary policy --help")) };
+    let empty = html! { "There is none yet. " (cell::command("tributary policies --help")) };
     show(&visit, "Policies", &table, &table.or(empty))
 }
 

@@ -52,7 +52,7 @@ fn under_a_charter_a_switch_needs_a_resolution() {
     cluster.says(&by("alpha", "chain engine 1 bft --yes"), 1, &["needs 2 members"]);
     let draft = cluster.page("charter/propose/engine?chain=1");
     assert!(
-        draft.contains("for good") && draft.contains("propose -- chain engine 1 bft"),
+        draft.contains("for good") && draft.contains("propose -- chains engine 1 bft"),
         "{draft}"
     );
     let id = cluster.id_of(&by("alpha", "propose -- chain engine 1 bft"));

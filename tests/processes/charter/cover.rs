@@ -21,7 +21,12 @@ impl Member<'_> {
 fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
     let cluster = Cluster::in_directory(scratch());
     let folder = cluster.path().parent().unwrap();
-    run_examples(&cluster, "docs/consortium/clearing.md", &["## Try it", "## Assets with one issuer"], "");
+    run_examples(
+        &cluster,
+        "docs/consortium/clearing.md",
+        &["## Try it", "## Assets with one issuer"],
+        "",
+    );
     check_schema(&folder.join("window-1.xml"), "consortium/iso20022/pacs.009.001.08.xsd");
     let xml = std::fs::read_to_string(folder.join("window-1.xml")).unwrap();
     assert_eq!(xml.matches(r#"<IntrBkSttlmAmt Ccy="CHF">300.00<"#).count(), 2, "{xml}");

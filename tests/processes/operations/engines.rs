@@ -61,7 +61,7 @@ fn an_operator_switches_a_chain_and_replaces_a_double_signer() {
     wait_until("the upgrade", SEEN_WITHIN, || {
         cluster.run_raw(&["rules", "upgrade"]).status.success()
     });
-    cluster.says("chain engine 2 bft", 1, &["has 3. Run `validator add --chain 2`"]);
+    cluster.says("chain engine 2 bft", 1, &["has 3. Run `validators add --chain 2`"]);
     let printed = run_section(&cluster, "## Switch a running chain");
     assert!(
         printed.contains("1 down or lying") && printed.contains("the raft chains sign"),
@@ -73,11 +73,11 @@ fn an_operator_switches_a_chain_and_replaces_a_double_signer() {
     let declared = fs::read_to_string(&topology).expect("read");
     let undeclared = declared.strip_prefix("uses_bft = true\n").expect("the switch sets it");
     fs::write(&topology, undeclared).expect("written");
-    cluster.says("status --wait 60", 0, &["`tributary chain engine 2 bft` sets it"]);
+    cluster.says("status --wait 60", 0, &["`tributary chains engine 2 bft` sets it"]);
     cluster.says("chain engine 2 bft", 0, &["runs bft already"]);
     assert_eq!(fs::read_to_string(&topology).expect("read"), declared);
     cluster.says("chain engine 2 raft", 1, &["no way back"]);
-    cluster.says("validator remove 1 --chain 2", 1, &["use `validator replace`"]);
+    cluster.says("validator remove 1 --chain 2", 1, &["use `validators replace`"]);
     cluster.says("chain add --nodes 3", 2, &["exactly 4 validators, not 3"]);
 
     cluster.stop();

@@ -125,7 +125,7 @@ impl ChainDriver {
         let is_undeclared = !uses_bft && self.replica.ledger().bft().is_some();
         if !std::mem::replace(&mut self.is_bft_undeclared, is_undeclared) && is_undeclared {
             tracing::warn!(
-                "topology: chain {0} runs bft, but `uses_bft` is not set: run `tributary chain engine {0} bft`",
+                "topology: chain {0} runs bft, but `uses_bft` is not set: run `tributary chains engine {0} bft`",
                 self.chain
             );
         }

@@ -120,7 +120,7 @@ fn of_chain(
             list(lost)
         );
         if kept < quorum {
-            let remedy = "Use `validator replace` first, and start any that are down. A slow \
+            let remedy = "Use `validators replace` first, and start any that are down. A slow \
                           validator counts as down, so retry if all of them run.";
             return review.dependencies.push(format!("{facts} {remedy}"));
         }

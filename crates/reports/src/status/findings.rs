@@ -133,7 +133,7 @@ fn of_former_member(view: &ClusterView, process: &ProcessView) -> Option<Finding
                       or in the topology.toml of a local cluster.";
         return Some(Finding::warning(subject, format!("{left} {advice}")));
     };
-    let command = format!("tributary propose -- validator replace {validator} --chain {chain}");
+    let command = format!("tributary propose -- validators replace {validator} --chain {chain}");
     let text = format!("{left} It cannot vote any more: run `{command}`.");
     Some(Finding::error(subject, text).with_command(command))
 }

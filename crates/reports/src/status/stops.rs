@@ -30,7 +30,7 @@ pub fn check_no_detour(view: &ClusterView, nodes: &[&str]) -> Result<()> {
     let Some(detour) = carried_detour(view, nodes) else { return Ok(()) };
     bail!(
         "{detour}. First repair that link, or remove a machine at one of its ends. If the report is \
-         false, use `validator replace --despite-detours`"
+         false, use `validators replace --despite-detours`"
     )
 }
 

@@ -24,7 +24,7 @@ pub fn of(view: &ChainView) -> Vec<Finding> {
         let harm = if engine.kind.is_raft() { "stop it" } else { "stop it, or deceive its users" };
         let text = format!(
             "{name} runs {seats} of the {all} validators of chain {chain}, which bears {bears}. So \
-             {name} alone can {harm}. Give seats to others with `tributary validator replace`."
+             {name} alone can {harm}. Give seats to others with `tributary validators replace`."
         );
         Finding::warning(format!("seats {chain} {name}"), text)
     }));
@@ -38,7 +38,7 @@ pub fn of(view: &ChainView) -> Vec<Finding> {
     if !engine.is_declared && (engine.awaits_bft || !engine.kind.is_raft()) {
         let text = format!(
             "chain {chain} uses bft, but this machine's topology lacks `uses_bft`, so one liar can \
-             deceive an empty replica. `tributary chain engine {chain} bft` sets it."
+             deceive an empty replica. `tributary chains engine {chain} bft` sets it."
         );
         findings.push(Finding::warning(format!("topology {chain}"), text));
     }
@@ -55,5 +55,5 @@ fn of_offence(view: &ChainView, offence: &OffenceView) -> Finding {
          validator."
     );
     Finding::warning(format!("evidence {chain} {validator}"), text)
-        .with_command(format!("tributary validator replace {validator} --chain {chain}"))
+        .with_command(format!("tributary validators replace {validator} --chain {chain}"))
 }

@@ -57,7 +57,7 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
     if now < VALIDATORS_MIN && most >= VALIDATORS_MIN {
         let count = if now == 1 { "1 validator".to_owned() } else { format!("{now} validators") };
         let text = format!("chain {chain} has {count} where it had {most}: one fault stops it.");
-        let add = format!("tributary validator add --chain {chain}");
+        let add = format!("tributary validators add --chain {chain}");
         findings
             .push(Finding::warning(format!("validators {chain}"), format!("{text} Run `{add}`.")));
     }
@@ -78,7 +78,7 @@ pub fn frozen_channel(from: ChainId, to: ChainId) -> Finding {
         "chain {to} takes no messages of chain {from}, which has broken a rule. Keep the data of \
          both, and compare their books."
     );
-    Finding::error(format!("channel {from} {to}"), text).with_command("tributary chain list")
+    Finding::error(format!("channel {from} {to}"), text).with_command("tributary chains list")
 }
 
 fn of_chain_limit(view: &ChainView, it: &LimitUse) -> Finding {

@@ -192,7 +192,7 @@ fn a_chain_that_has_lost_its_spare_validator_is_a_warning() {
     assert_eq!(
         with(&[0], 3),
         ["warning: chain 1 has 1 validator where it had 3: one fault stops it. Run `tributary \
-          validator add --chain 1`."]
+          validators add --chain 1`."]
     );
     assert!(with(&[0, 1], 3)[0].contains("2 validators where it had 3"));
     // A replacement adds before it removes.
@@ -363,5 +363,5 @@ fn a_member_that_has_left_needs_neither_a_key_nor_a_connection() {
     let [idle] = &with(&[0, 1, 2])[..] else { panic!("one finding") };
     assert!(idle.starts_with("warning: x-1 belongs to x, which has left"), "{idle}");
     let [voter] = &with(&[0, 1, 2, 3])[..] else { panic!("one finding") };
-    assert!(voter.starts_with("error: ") && voter.contains("validator replace 3 --chain 1"));
+    assert!(voter.starts_with("error: ") && voter.contains("validators replace 3 --chain 1"));
 }
