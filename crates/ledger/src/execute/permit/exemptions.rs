@@ -22,7 +22,7 @@ impl<'a> Permit<'a> {
         core: &mut Core,
         context: &PaymentContext<'a>,
     ) -> Result<Self, Refusal> {
-        debug_assert!(core.compliance.policies().is_empty());
+        assert!(core.compliance.policies().is_empty(), "the shortcut would skip policies");
         let payment = context.payment;
         let (payer, proxy) =
             core.find_parties(payment, context.row_hints, &core.accounts, &chain.proxies)?;
