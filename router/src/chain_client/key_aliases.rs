@@ -26,7 +26,7 @@ impl ChainClient {
                 }
                 Ok(_) => return Err(self.unexpected_reply("it is of another type")),
                 Err(RouterError::RefusedFor(RefusalCause::Outdated(_))) => {
-                    return self.keeps_each_key(keys).await;
+                    is_kept.extend(self.keeps_each_key(page).await?);
                 }
                 Err(error) if error.is_undecodable() => return self.keeps_each_key(keys).await,
                 Err(error) => return Err(error),
