@@ -157,11 +157,15 @@ impl Concluded {
         let Some(id) = id_of(subject) else { return };
         // A chain with older rules refuses the retry of what the slot's former chain has executed. The SDK's
         // `send` and the gateway then read that outcome, so it is the answer.
-        let has_moved = |account| self.under_older_rules.iter().any(|it| it.has_user(account));
         if code.is_none()
             && order.terms.as_ref().is_some_and(|it| it.need_version_8())
-            && account_of(subject).is_some_and(has_moved)
-            && self.decided.contains_key(&content(subject, order.terms.as_deref()))
+            && let Some(account) = account_of(subject)
+            && self.under_older_rules.iter().any(|it| it.has_user(account))
+            && let Some(decided) = self.decided.get(&content(subject, order.terms.as_deref()))
+            && self
+                .former_owners
+                .iter()
+                .any(|it| it.has_user(account) && decided.contains_key(&it.chain))
         {
             return;
         }
