@@ -18,6 +18,12 @@ pub fn check(repository: &Repository) -> Vec<Finding> {
     let pages: BTreeMap<_, _> =
         repository.texts(".md").map(|(path, text)| (path, anchors(text))).collect();
     for (path, text) in repository.texts(".md") {
+        for (line, source) in named_sources(text) {
+            let suffix = format!("/{source}");
+            if !repository.files.keys().any(|file| file == source || file.ends_with(&suffix)) {
+                findings.push(Finding::new(path, line, format!("`{source}` does not exist")));
+            }
+        }
         for (line, target) in links(text) {
             let (file, anchor) = target.split_once('#').unwrap_or((&target, ""));
             if file.contains("://") || file.starts_with("mailto:") {
@@ -61,6 +67,14 @@ fn prose_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
         is_code ^= is_fence;
         !is_code && !is_fence
     })
+}
+
+/// The paths of Rust files in backticks. They may leave out leading folders.
+fn named_sources(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let is_plain = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || "/-_.".contains(it);
+    prose_lines(text)
+        .flat_map(|(number, line)| line.split('`').skip(1).step_by(2).map(move |it| (number, it)))
+        .filter(move |(_, it)| it.contains('/') && it.ends_with(".rs") && it.chars().all(is_plain))
 }
 
 /// Those that GitHub makes of the headings.
@@ -141,6 +155,7 @@ mod tests {
             ["`b.txt` does not exist", "`../c` does not exist"]
         );
         assert_eq!(check_text("[r]: gone.md"), ["`gone.md` does not exist"]);
+        assert_eq!(check_text("`src/gone.rs`, `src/NAME.rs`"), ["`src/gone.rs` does not exist"]);
     }
 
     #[test]
