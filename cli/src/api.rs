@@ -15,7 +15,7 @@ use crate::cluster::layout::Layout;
 #[derive(Debug, Subcommand)]
 pub enum ApiCommand {
     /// Serve the API and the dashboard until Ctrl-C. As a service, use `run gateway`.
-    Serve(ServeArguments),
+    Serve(Box<ServeArguments>),
     /// Write the API's description in OpenAPI 3.1.
     Openapi,
 }

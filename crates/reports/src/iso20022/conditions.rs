@@ -48,7 +48,7 @@ impl Document {
         }
         if codes(header, "Authstn").any(|it| it != "AUTH") {
             return refused(
-                "Authstn asks for a further approval: send the message once it is approved",
+                "Authstn asks for another approval: send the message once it is approved",
             );
         }
         check_settlement(header)?;
