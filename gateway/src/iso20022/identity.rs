@@ -80,7 +80,7 @@ impl Candidates {
         while let Some(place) = self.next() {
             let mut has_rival = self.0.iter().any(|it| matches!(it.1, Use::Rival));
             let (id, used) = &mut self.0[place];
-            // Release 0.3 refused another return without storing it, and the bank may have resent it with a `RtrId`.
+            // Release 0.3 refused a second return without storing it, and the bank may have resent it with a `RtrId`.
             if !has_rival && place > 0 && matches!(used, Use::Free) {
                 let uetr = order.original.uetr.to_string();
                 // Another bank can have used the same UETR.
@@ -123,11 +123,11 @@ impl Use {
 /// The answer to an order that is neither a retry nor provably a new one.
 pub fn duplicate(order: &Order) -> Rejection {
     let reason = if order.original.lacks_return_id() {
-        "an earlier return of this transfer has this amount, and may be paid: give another return a RtrId"
+        "an earlier return of this transfer has this amount, and may be paid: give a separate return a RtrId"
     } else if order.original.is_return {
-        "another return of this transfer has this RtrId, and may be paid: give another return a new RtrId"
+        "another return of this transfer has this RtrId, and may be paid: give a separate return a new RtrId"
     } else {
-        "another transaction has this UETR, and may be paid: give another transfer a new UETR"
+        "another transaction has this UETR, and may be paid: give a separate transfer a new UETR"
     };
     Rejection::new("AM05", reason)
 }
