@@ -72,7 +72,7 @@ pub const FLOAT_PAUSE: Duration = tributary_reports::actions::FLOAT_PAUSE;
 /// A stopping gateway waits this long for requests under way.
 pub const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// With more single payments under way, a payment waits for others: a little for each of them.
+/// With more single payments than this in flight, a payment waits briefly to share a request with others.
 pub const JOIN_ABOVE: usize = 32;
 pub const JOIN_TIME_EACH: Duration = Duration::from_micros(50);
 pub const JOIN_TIME_MAX: Duration = Duration::from_millis(20);

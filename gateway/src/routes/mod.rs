@@ -130,7 +130,7 @@ impl Routes {
         Self { api: Arc::clone(api), all }
     }
 
-    /// Payments skip the router and its allocations, because they are most of all requests.
+    /// Payments skip axum's routing and its allocations, because most requests are payments.
     pub fn call(
         &self,
         request: Request<

@@ -136,7 +136,7 @@ pub async fn create_payment(
     Ok(submission.send(&caller).await?.submitted())
 }
 
-/// [`create_payment`], for a request without a query.
+/// The usual entry of `POST /v1/payments`: calls [`create_payment`] for a request without a query.
 pub async fn create_directly(
     api: &Arc<Api>,
     request: Request<impl HttpBody<Data = Bytes> + Unpin>,

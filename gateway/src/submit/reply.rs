@@ -6,7 +6,7 @@
 //! | `Pending` | 202 | |
 //! | `Refused` | 402 | `refused` |
 //! | `NotAccepted` | 400, 403, 422, 429 | `not_accepted` |
-//! | `Unknown` | 503, 504 | `unknown` |
+//! | `Unknown` | 409, 503, 504 | `unknown` |
 
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
