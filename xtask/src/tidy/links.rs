@@ -18,12 +18,6 @@ pub fn check(repository: &Repository) -> Vec<Finding> {
     let pages: BTreeMap<_, _> =
         repository.texts(".md").map(|(path, text)| (path, anchors(text))).collect();
     for (path, text) in repository.texts(".md") {
-        for (line, source) in named_sources(text) {
-            let suffix = format!("/{source}");
-            if !repository.files.keys().any(|file| file == source || file.ends_with(&suffix)) {
-                findings.push(Finding::new(path, line, format!("`{source}` does not exist")));
-            }
-        }
         for (line, target) in links(text) {
             let (file, anchor) = target.split_once('#').unwrap_or((&target, ""));
             if file.contains("://") || file.starts_with("mailto:") {
@@ -45,6 +39,20 @@ pub fn check(repository: &Repository) -> Vec<Finding> {
                 Some(_) => continue,
             };
             findings.push(Finding::new(path, line, format!("`{target}` {fault}")));
+        }
+    }
+    findings
+}
+
+/// The Rust files that a page names in backticks, but that do not exist.
+pub fn missing_sources(repository: &Repository) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (path, text) in repository.texts(".md") {
+        for (line, source) in named_sources(text) {
+            let suffix = format!("/{source}");
+            if !repository.files.keys().any(|file| file == source || file.ends_with(&suffix)) {
+                findings.push(Finding::new(path, line, format!("`{source}` does not exist")));
+            }
         }
     }
     findings
@@ -155,7 +163,13 @@ mod tests {
             ["`b.txt` does not exist", "`../c` does not exist"]
         );
         assert_eq!(check_text("[r]: gone.md"), ["`gone.md` does not exist"]);
-        assert_eq!(check_text("`src/gone.rs`, `src/NAME.rs`"), ["`src/gone.rs` does not exist"]);
+    }
+
+    #[test]
+    fn a_source_that_has_moved_is_found() {
+        let files = [("a.md", "`src/gone.rs`, `src/b.rs`, `src/NAME.rs`"), ("c/src/b.rs", "")];
+        let found = missing_sources(&with_files(&files)).into_iter().map(|it| it.message);
+        assert_eq!(Vec::from_iter(found), ["`src/gone.rs` does not exist"]);
     }
 
     #[test]

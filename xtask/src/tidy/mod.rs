@@ -59,6 +59,7 @@ const RULES: &[fn(&Repository) -> Vec<Finding>] = &[
     leftovers::check,
     links::check,
     links::unlisted,
+    links::missing_sources,
     hashes::check,
 ];
 
