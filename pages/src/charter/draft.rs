@@ -184,7 +184,7 @@ async fn engine(visit: &Visit) -> Outcome<Draft> {
     let order = ValidatorOrder::Engine(EngineKind::Bft);
     Ok(Draft {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
-        command: format!("chain engine {chain} bft"),
+        command: format!("chains engine {chain} bft"),
         warnings,
     })
 }
