@@ -8,57 +8,58 @@ use clap_complete::Shell;
 use tributary_client::EngineKind;
 use tributary_loadtest::Load;
 
-use crate::api::ApiCommand;
-use crate::backup::BackupCommand;
-use crate::certificates::CertificatesArguments;
-use crate::charter::CharterCommand;
-use crate::charter::voting::{BallotArguments, ProposalsCommand, ProposeArguments};
-use crate::clearing::ClearingArguments;
-use crate::clearing::reserves::ReservesArguments;
+use crate::accounts::merchants::MerchantsCommand;
+use crate::accounts::names::display::NamesCommand;
+use crate::accounts::registry::{AssetsCommand, InstitutionsCommand};
+use crate::accounts::users::AccountsCommand;
+use crate::admin::backup::BackupCommand;
+use crate::admin::certificates::CertificatesArguments;
+use crate::admin::deploy::DeployCommand;
+use crate::admin::keys::KeysCommand;
+use crate::admin::machines::MachinesCommand;
+use crate::admin::node::NodeCommand;
+use crate::admin::rules::RulesCommand;
+use crate::admin::run::Role;
+use crate::admin::shape::ShapeCommand;
+use crate::admin::status::StatusArguments;
+use crate::audit::evidence::EvidenceCommand;
+use crate::audit::verify::ProofsCommand;
+use crate::audit::warehouse::WarehouseArguments;
 use crate::cluster::arguments::{ClusterCommand, engine_parser};
-use crate::commands::database::DatabaseCommand;
-use crate::commands::evidence::EvidenceCommand;
-use crate::commands::merchants::MerchantsCommand;
-use crate::commands::pay::PayArguments;
-use crate::commands::pay::hold::HoldCommand;
-use crate::commands::pay::quote::QuoteArguments;
-use crate::commands::pay::refund::RefundArguments;
-use crate::commands::pay::split::SplitCommand;
-use crate::commands::pay::withdrawal::WithdrawalCommand;
-use crate::commands::payment::PaymentArguments;
-use crate::commands::rates::RatesArguments;
-use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
-use crate::commands::rules::RulesCommand;
-use crate::commands::shape::ShapeCommand;
-use crate::commands::signatures::SignArguments;
-use crate::commands::texts::EraseArguments;
-use crate::commands::users::AccountsCommand;
-use crate::commands::verify::ProofsCommand;
-use crate::compliance::alerts::AlertsArguments;
-use crate::compliance::hits::HitsCommand;
-use crate::compliance::screen::ScreenArguments;
-use crate::dealer::DealerCommand;
-use crate::deploy::DeployCommand;
-use crate::import::ImportArguments;
-use crate::index::IndexCommand;
-use crate::index::list::ListArguments;
-use crate::keys::KeysCommand;
-use crate::machines::MachinesCommand;
-use crate::messages::MessagesCommand;
-use crate::names::display::NamesCommand;
-use crate::node::NodeCommand;
-use crate::orders::OrdersCommand;
-use crate::orders::regulators::RegulatorsCommand;
+use crate::compat::old_forms;
+use crate::features::charter::CharterCommand;
+use crate::features::charter::voting::{BallotArguments, ProposalsCommand, ProposeArguments};
+use crate::features::clearing::ClearingArguments;
+use crate::features::clearing::reserves::ReservesArguments;
+use crate::features::compliance::alerts::AlertsArguments;
+use crate::features::compliance::hits::HitsCommand;
+use crate::features::compliance::legal_orders::OrdersCommand;
+use crate::features::compliance::legal_orders::regulators::RegulatorsCommand;
+use crate::features::compliance::policy::PolicyCommand;
+use crate::features::compliance::quotas::QuotasCommand;
+use crate::features::compliance::screen::ScreenArguments;
+use crate::features::exchange::dealer::DealerCommand;
+use crate::features::exchange::quote::QuoteArguments;
+use crate::features::exchange::rates::RatesArguments;
+use crate::features::messages::MessagesCommand;
+use crate::features::records::RecordsCommand;
+use crate::gateway::api::ApiCommand;
+use crate::gateway::database::DatabaseCommand;
+use crate::gateway::index::IndexCommand;
+use crate::gateway::index::list::ListArguments;
+use crate::gateway::people::PeopleCommand;
+use crate::gateway::webhooks::WebhooksCommand;
+use crate::help;
 use crate::output::Format;
-use crate::people::PeopleCommand;
-use crate::policy::PolicyCommand;
-use crate::quotas::QuotasCommand;
-use crate::records::RecordsCommand;
-use crate::run::Role;
-use crate::status::StatusArguments;
-use crate::warehouse::WarehouseArguments;
-use crate::webhooks::WebhooksCommand;
-use crate::{help, old_forms};
+use crate::payments::import::ImportArguments;
+use crate::payments::pay::PayArguments;
+use crate::payments::pay::hold::HoldCommand;
+use crate::payments::pay::refund::RefundArguments;
+use crate::payments::pay::split::SplitCommand;
+use crate::payments::pay::withdrawal::WithdrawalCommand;
+use crate::payments::payment::PaymentArguments;
+use crate::payments::signatures::SignArguments;
+use crate::payments::texts::EraseArguments;
 
 const GLOBAL_HEADING: &str = "Global options";
 
@@ -114,7 +115,7 @@ impl Arguments {
         }
         let matches = program
             .try_get_matches_from_mut(old_forms::translate(words))
-            .map_err(crate::keys::hide_pin)?;
+            .map_err(crate::admin::keys::hide_pin)?;
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut program))
     }
 }
@@ -246,7 +247,7 @@ pub enum UserCommand {
     Api(ApiCommand),
     /// Create, list and revoke API keys.
     #[command(subcommand)]
-    ApiKeys(crate::api_keys::KeysCommand),
+    ApiKeys(crate::gateway::api_keys::KeysCommand),
     /// List webhooks and their delivery status.
     ///
     /// Create and change them over HTTP, at /v1/webhooks. With SQLite, the status is a copy that a

@@ -18,14 +18,17 @@ use tributary_gateway::people::{self, Grant, Role};
 
 use self::requests::Requests;
 use self::shops::Shops;
+use crate::accounts::merchants;
+use crate::admin::chains;
+use crate::audit::books;
+use crate::cluster;
 use crate::cluster::arguments::UpArguments;
-use crate::commands::{books, chains, merchants};
 use crate::connect::connect;
-use crate::import::ImportArguments;
+use crate::gateway::api;
 use crate::output::{Format, print_line, quoted};
-use crate::sample::{SampleParameters, write_csv};
+use crate::payments::import::ImportArguments;
+use crate::payments::sample::{SampleParameters, write_csv};
 use crate::signals::stop_signal;
-use crate::{api, cluster};
 
 /// Runs the demo. The cluster stays up until Ctrl-C, unless `once` is set or something fails.
 pub async fn run(once: bool, engine: EngineKind) -> Result<()> {
@@ -114,7 +117,7 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
     write_csv(&SampleParameters::default(), &mut out)?;
     let client = connect(root).await?;
     let import = ImportArguments { file: Some(file), yes: true, ..ImportArguments::default() };
-    let code = crate::import::run(&client, root, &import, Format::Table).await?;
+    let code = crate::payments::import::run(&client, root, &import, Format::Table).await?;
     if code != std::process::ExitCode::SUCCESS {
         bail!("a payment of the sample was refused");
     }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
 
+use crate::admin::deploy::files::{Holder, MACHINE};
 use crate::cluster::layout::Layout;
-use crate::deploy::files::{Holder, MACHINE};
 use crate::output::quoted;
 
 /// The directory of the package, which the systemd unit reads.

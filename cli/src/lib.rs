@@ -4,53 +4,27 @@
 //! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
 //! 3: the outcome is unknown.
 
-mod amount_limits;
-mod api;
-mod api_keys;
+mod accounts;
+mod admin;
 mod arguments;
-mod backup;
-mod certificates;
-mod charter;
-mod clearing;
+mod audit;
 mod cluster;
 mod commands;
-mod compliance;
+mod compat;
 mod confirm;
 mod connect;
-mod currencies;
 mod database;
-mod dealer;
 mod demo;
-mod deploy;
 mod directory;
-mod documents;
 mod exit;
+mod features;
+mod gateway;
 mod help;
-mod import;
-mod index;
-mod keys;
-mod machines;
-mod messages;
-mod names;
-mod node;
-mod old_forms;
-mod old_names;
-mod orders;
 mod output;
-mod owner;
-mod people;
-mod policy;
-mod quotas;
-mod records;
+mod payments;
 mod reference;
-mod run;
-mod sample;
 mod signals;
-mod status;
 mod times;
-mod top;
-mod warehouse;
-mod webhooks;
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -60,23 +34,32 @@ use anyhow::{Context as _, Result};
 use clap::error::ErrorKind;
 use tracing_subscriber::EnvFilter;
 
-use api::ApiCommand;
+use accounts::merchants::MerchantsCommand;
+use accounts::{merchants, names, registry, users};
+use admin::backup::BackupCommand;
+use admin::{backup, certificates, deploy, keys, machines, node, rules, run, shape, status, top};
 use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
-use backup::BackupCommand;
-use charter::voting::{self, ProposeArguments};
+use audit::verify::ProofsCommand;
+use audit::{books, evidence, warehouse};
 use cluster::arguments::ClusterCommand;
-use commands::merchants::MerchantsCommand;
-use commands::verify::ProofsCommand;
-use commands::{evidence, merchants, pay, payment, registry, rules, shape, users};
+use compat::old_names;
 use connect::connect;
-use dealer::DealerCommand;
+use features::charter::voting::{self, ProposeArguments};
+use features::compliance::legal_orders::{self, regulators};
+use features::compliance::{policy, quotas};
+use features::exchange::dealer::DealerCommand;
+use features::exchange::{dealer, quote, rates};
+use features::{charter, clearing, compliance, messages, records};
+use gateway::api::ApiCommand;
+use gateway::{api_keys, index, people, webhooks};
 use output::{Format, print_line};
+use payments::{import, pay, payment, sample, signatures};
 
 /// What the fuzz targets use. It may change at any time.
 #[doc(hidden)]
 pub mod fuzzing {
-    pub use crate::clearing::reserves::CustodianStatement;
-    pub use crate::commands::verify::Proof;
+    pub use crate::audit::verify::Proof;
+    pub use crate::features::clearing::reserves::CustodianStatement;
 }
 
 /// Runs the command in the process's arguments.
@@ -213,17 +196,17 @@ async fn execute(
         UserCommand::Webhooks(it) => webhooks::run(&root(), it, format).await?,
         UserCommand::ApiKeys(it) => api_keys::run(&root(), it, format).await?,
         UserCommand::Api(_) => output::write(&tributary_gateway::openapi())?,
-        UserCommand::Database(it) => commands::database::run(&root(), it, format).await?,
+        UserCommand::Database(it) => gateway::database::run(&root(), it, format).await?,
         UserCommand::People(it) => people::run(&root(), it, format).await?,
         UserCommand::Import(it) => return import::command(root, &it, format).await,
         UserCommand::Names(it) => names::display::run(&root(), it, format).await?,
         UserCommand::Merchants(it) => merchants::run(&client().await?, &root(), it, format).await?,
         UserCommand::Accounts(it) => users::run(&client().await?, &root(), it, format).await?,
         UserCommand::Pay(it) => return pay::run(&root(), &it, format).await,
-        UserCommand::Sign(it) => commands::signatures::sign(&it).await?,
+        UserCommand::Sign(it) => signatures::sign(&it).await?,
         UserCommand::Refund(it) => return pay::refund::run(&root(), &it, format).await,
-        UserCommand::Rates(it) => commands::rates::run(&client().await?, &it, format).await?,
-        UserCommand::Quote(it) => pay::quote::run(&client().await?, &root(), &it, format).await?,
+        UserCommand::Rates(it) => rates::run(&client().await?, &it, format).await?,
+        UserCommand::Quote(it) => quote::run(&client().await?, &root(), &it, format).await?,
         UserCommand::Dealer(it) => dealer::run(&client().await?, &root(), it, format).await?,
         UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
         UserCommand::Splits(it) => return pay::split::run(&root(), &it, format).await,
@@ -241,9 +224,9 @@ async fn execute(
         UserCommand::Charter(it) => charter::run(client(), &root(), it, format).await?,
         UserCommand::Policy(it) => policy::run(&client().await?, &root(), it, format).await?,
         UserCommand::Regulators(it) => {
-            orders::regulators::run(&client().await?, &root(), it, format).await?
+            regulators::run(&client().await?, &root(), it, format).await?
         }
-        UserCommand::Orders(it) => orders::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Orders(it) => legal_orders::run(&client().await?, &root(), it, format).await?,
         UserCommand::Quotas(it) => quotas::run(&client().await?, &root(), it, format).await?,
         UserCommand::Messages(it) => messages::run(&client().await?, it, format).await?,
         UserCommand::Propose(it) => propose(root(), &it, format).await?,
@@ -253,7 +236,7 @@ async fn execute(
         UserCommand::Keys(it) => keys::run(it, format).await?,
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
-        UserCommand::Books => commands::books::run(&client().await?, format).await?,
+        UserCommand::Books => books::run(&client().await?, format).await?,
         UserCommand::Proofs(it) => proofs(cluster, it, format).await?,
         UserCommand::Warehouse(it) => return warehouse::run(cluster, it, format).await,
         UserCommand::Evidence(it) => evidence::run(&client().await?, &root(), it, format).await?,
@@ -269,7 +252,7 @@ async fn payments(root: &Path, command: PaymentsCommand, format: Format) -> Resu
     match command {
         PaymentsCommand::Show(it) => return payment::run(root, &it, format).await,
         PaymentsCommand::List(it) => index::list::run(root, &it, format).await?,
-        PaymentsCommand::Erase(it) => commands::texts::erase(root, &it, format).await?,
+        PaymentsCommand::Erase(it) => crate::payments::texts::erase(root, &it, format).await?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -278,11 +261,18 @@ async fn proofs(cluster: Option<PathBuf>, command: ProofsCommand, format: Format
     match command {
         ProofsCommand::Verify { proof, genesis, epochs, document } => {
             let (genesis, document) = (genesis_file(genesis, cluster), document.fingerprint()?);
-            print_line!("{}", commands::verify::run(&proof, &genesis, epochs.as_deref(), document)?)
+            print_line!(
+                "{}",
+                crate::audit::verify::run(&proof, &genesis, epochs.as_deref(), document)?
+            )
         }
         ProofsCommand::Epochs { record } => {
-            commands::epochs::run(&connect(&required(cluster)).await?, record.as_deref(), format)
-                .await
+            crate::audit::epochs::run(
+                &connect(&required(cluster)).await?,
+                record.as_deref(),
+                format,
+            )
+            .await
         }
     }
 }

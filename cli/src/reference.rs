@@ -2,8 +2,8 @@
 
 use clap::{Arg, ArgAction, Command};
 
+use crate::compat::old_forms::{OLD_FORMS, OldForm, Rest};
 use crate::help::{TOPICS, Topic, members};
-use crate::old_forms::{OLD_FORMS, OldForm, Rest};
 
 const HEAD: &str = "\
 # Commands

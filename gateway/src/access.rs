@@ -3,8 +3,12 @@
 //! Requests read only the copy. One with an unknown key or session waits for the next `refresh`,
 //! which all such requests share. So a new key works at once, and wrong keys cannot flood the database.
 
+pub mod api_keys;
+pub(crate) mod caller;
 mod keys;
+pub mod people;
 mod refresh;
+pub mod sessions;
 mod snapshot;
 
 use std::sync::{Arc, RwLock};
@@ -15,10 +19,10 @@ use tributary_database::Database;
 
 use self::refresh::Refresh;
 use self::snapshot::Snapshot;
+use crate::access::api_keys::KeyStore;
+use crate::access::people::{ATTEMPT_PAUSE_MS, SignInQueue};
 use crate::api::Api;
-use crate::api_keys::KeyStore;
 use crate::limits::SESSION_AGE_MAX;
-use crate::people::{ATTEMPT_PAUSE_MS, SignInQueue};
 use crate::settings::GatewaySettings;
 
 const GRACE_SECONDS_DEFAULT: u32 = 3_600;

@@ -3,6 +3,11 @@
 //! A customer and a merchant can have the same name. So the field decides which one is meant, never
 //! which one exists: otherwise a new customer could get the payments of a merchant.
 
+pub(crate) mod names;
+pub mod onboarding;
+pub(crate) mod parties;
+pub mod party_names;
+
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
@@ -11,9 +16,9 @@ use tributary_client::{
 };
 use tributary_database::names::{is_derived, is_meant_as_id, name_of_text};
 
-use crate::caller::{Caller, not_its_merchant};
-use crate::catalogue::Code;
+use crate::access::caller::{Caller, not_its_merchant};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
 
 /// A name at the gateway's institution, or the id of an account of any. Other text, such as a UUID,
 /// stands for the name that the import derives from it.

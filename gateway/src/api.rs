@@ -13,17 +13,17 @@ use tributary_reports::InstitutionNames;
 use tributary_reports::NameBook;
 
 use crate::access::Access;
-use crate::api_keys::ApiKeys;
-use crate::chain_watch::ChainWatch;
-use crate::event::Newest;
-use crate::join::Joiner;
+use crate::access::api_keys::ApiKeys;
+use crate::access::sessions::Sessions;
+use crate::accounts::names::Names;
+use crate::events::chain_watch::ChainWatch;
+use crate::events::event::Newest;
+use crate::features::compliance::policies::watch::PolicyWatch;
 use crate::limits::{HTTP2_REQUESTS_MAX, WAIT_DEFAULT};
-use crate::names::Names;
-use crate::policies::watch::PolicyWatch;
-use crate::room::Room;
-use crate::sessions::Sessions;
+use crate::payments::join::Joiner;
+use crate::payments::texts::TextStore;
+use crate::server::room::Room;
 use crate::settings::{GatewaySettings, IndexSettings, Iso20022Settings, PayeeCheckSettings};
-use crate::texts::TextStore;
 use crate::timers::Timers;
 use crate::webhooks::Webhooks;
 
@@ -75,7 +75,9 @@ impl Api {
             alert_inbox: settings
                 .alerts
                 .as_ref()
-                .map(|it| crate::compliance::fetch::inbox(it, client.access(), client.cluster()))
+                .map(|it| {
+                    crate::features::compliance::fetch::inbox(it, client.access(), client.cluster())
+                })
                 .transpose()?,
             access: Access::new(&database, settings),
             name_book: NameBook::of_gateway(

@@ -11,8 +11,8 @@ use tributary_client::{Access, Client};
 use tributary_database::{Database, Error, Location, Owner};
 
 use crate::api::Api;
-use crate::catalogue::Code;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
 use crate::settings::GatewaySettings;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);

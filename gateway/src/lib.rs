@@ -14,83 +14,47 @@
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
 //! run, and a request may be repeated at another one. Its state is in the institution's `database`.
 
-pub mod api_keys;
-pub mod clearing;
-pub mod compliance;
-pub mod index;
-pub mod limits;
-pub mod messages;
-pub mod money;
-pub mod onboarding;
-pub mod party_names;
-pub mod people;
-pub mod policies;
-pub mod program;
-pub mod sessions;
-pub mod settings;
-pub mod webhooks;
-
-mod chain_watch;
-mod database;
-mod health;
-mod server;
-mod timers;
-mod tls;
-
 mod access;
-mod api;
-mod caller;
-mod headers;
-mod idempotency;
-mod input;
-mod restore;
-mod room;
-mod wording;
-
 mod accounts;
-mod iso20022;
-mod join;
-mod names;
-mod parties;
-mod payees;
-mod responder;
-mod routes;
-mod stream_start;
-mod submit;
-mod texts;
-
-mod catalogue;
-mod event;
-mod event_types;
-mod exchange;
-mod feed;
-mod feed_cursor;
-mod hold;
-mod payment;
-mod problem;
-pub mod record;
-
+mod api;
+mod database;
+mod events;
+mod features;
+pub mod limits;
 mod openapi;
+mod payments;
+mod problem;
+pub mod program;
+mod routes;
+mod server;
+pub mod settings;
+mod timers;
+pub mod webhooks;
 
 /// What the fuzz targets use. It may change at any time.
 #[doc(hidden)]
 pub mod fuzzing {
     pub use axum::http::{HeaderMap, HeaderName, HeaderValue};
 
-    pub use crate::clearing::cursor::JournalCursor;
-    pub use crate::event_types::EventTypes;
-    pub use crate::headers::{preferred_wait, retry_after};
-    pub use crate::stream_start::StreamStart;
+    pub use crate::events::event_types::EventTypes;
+    pub use crate::events::stream_start::StreamStart;
+    pub use crate::features::clearing::cursor::JournalCursor;
+    pub use crate::server::headers::{preferred_wait, retry_after};
     pub use tributary_reports::index::ListCursor;
     pub use tributary_reports::withdrawals::WithdrawalId;
 }
 
+pub use access::caller::Caller;
+pub use access::{api_keys, people, sessions};
 pub use accounts::Account;
+pub use accounts::{onboarding, party_names};
 pub use api::Api;
-pub use caller::Caller;
-pub use catalogue::Code;
+pub use features::compliance::policies;
+pub use features::{clearing, compliance, messages, records as record};
 pub use openapi::openapi;
+pub use payments::{index, money};
 pub use problem::Problem;
-pub use room::Place;
+pub use problem::catalogue::Code;
+pub use server::room::Place;
 pub use server::{Gateway, Pages};
 pub use settings::GatewaySettings;

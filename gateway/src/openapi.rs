@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
-use crate::compliance::alerts::AlertEvent;
-use crate::messages::MessageEvent;
+use crate::features::compliance::alerts::AlertEvent;
+use crate::features::messages::MessageEvent;
 use crate::problem::{self, Document};
 use crate::routes;
 

@@ -1,5 +1,7 @@
 //! Errors as problem documents of RFC 9457.
 
+pub(crate) mod catalogue;
+
 use std::fmt::Display;
 
 use axum::Json;
@@ -10,12 +12,12 @@ use tributary_client::messages::MessageError;
 use tributary_client::{AskError, Epoch, OperationError, PaymentId};
 use utoipa::ToSchema;
 
-use crate::catalogue::{Code, ProblemType};
-use crate::exchange::Exchange;
-use crate::payees::ShownPayeeCheck;
-use crate::payment::OtherLeg;
-use crate::policies::{Fee, Rule};
-use crate::restore::Restore;
+use crate::events::restore::Restore;
+use crate::features::compliance::policies::{Fee, Rule};
+use crate::features::exchange::Exchange;
+use crate::features::messages::payees::ShownPayeeCheck;
+use crate::payments::payment::OtherLeg;
+use crate::problem::catalogue::{Code, ProblemType};
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 /// The SDK has already repeated for as long as the caller waits.

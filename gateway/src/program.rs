@@ -17,11 +17,11 @@ use tributary_service::shutdown::{stop_signal, survive_hangups};
 use tributary_service::with_causes;
 use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
 
-use crate::health::{Health, Stage};
+use crate::server::health::{Health, Stage};
+use crate::server::tls::Tls;
 use crate::server::{Gateway, Pages};
 use crate::settings::GatewaySettings;
 use crate::timers::Timers;
-use crate::tls::Tls;
 
 /// How often a starting gateway says that no router answers.
 const CONNECT_REPORT_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,10 +1,16 @@
 //! Accepts connections and serves HTTP on them. A slow or vanished peer loses its connection.
 
 mod connection;
+pub(crate) mod headers;
+pub(crate) mod health;
 mod http1;
 mod http10;
 mod http2;
+pub(crate) mod input;
+pub(crate) mod room;
+pub(crate) mod tls;
 mod unread;
+mod wording;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -24,13 +30,13 @@ use tributary_client::Client;
 use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
-use crate::clearing;
-use crate::health::Stage;
+use crate::features::clearing;
+use crate::features::messages::responder::Responder;
 use crate::limits::{CONNECTIONS_MAX, IDLE_SECONDS_DEFAULT, STOP_WAIT_MAX};
-use crate::responder::Responder;
 use crate::routes::Routes;
+use crate::server::health::Stage;
+use crate::server::tls::Tls;
 use crate::settings::GatewaySettings;
-use crate::tls::Tls;
 use crate::webhooks;
 
 /// Connections that wait to be accepted.
@@ -116,7 +122,7 @@ impl Gateway {
         // These end by themselves, once they have recorded their work and ended their leases.
         let mut finishing = JoinSet::new();
         finishing.spawn(webhooks::run(Arc::clone(&self.api)));
-        finishing.spawn(crate::index::run(Arc::clone(&self.api)));
+        finishing.spawn(crate::payments::index::run(Arc::clone(&self.api)));
         loop {
             let next = async {
                 // No permit is held while waiting, so that taken permits equal open connections.
@@ -175,14 +181,14 @@ fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     let own = Arc::clone(api);
     tasks.spawn(async move { own.names.merchants.follow(&own.client).await });
     tasks.spawn(clearing::watch::run(Arc::clone(api)).map(drop));
-    tasks.spawn(crate::policies::watch::run(Arc::clone(api)).map(drop));
+    tasks.spawn(crate::features::compliance::policies::watch::run(Arc::clone(api)).map(drop));
     tasks.spawn(crate::database::run(Arc::clone(api)));
-    tasks.spawn(crate::party_names::run(Arc::clone(api)));
+    tasks.spawn(crate::accounts::party_names::run(Arc::clone(api)));
     tasks.spawn(crate::access::run(Arc::clone(api)));
-    tasks.spawn(crate::texts::run(Arc::clone(api)));
-    tasks.spawn(crate::compliance::run(Arc::clone(api)));
-    tasks.spawn(crate::compliance::fetch::run(Arc::clone(api)));
-    tasks.spawn(crate::iso20022::upkeep::run(Arc::clone(api)));
+    tasks.spawn(crate::payments::texts::run(Arc::clone(api)));
+    tasks.spawn(crate::features::compliance::run(Arc::clone(api)));
+    tasks.spawn(crate::features::compliance::fetch::run(Arc::clone(api)));
+    tasks.spawn(crate::features::iso20022::upkeep::run(Arc::clone(api)));
     tasks
 }
 

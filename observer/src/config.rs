@@ -22,7 +22,7 @@ use tributary_objects::Location;
 use tributary_service::settings::{Settings, SettingsError, resolve};
 use tributary_service::tls::TlsPaths;
 
-use crate::alerts::settings::AlertSettings;
+use crate::features::compliance::alerts::settings::AlertSettings;
 
 /// A member's observer asks for the proofs of one second at once.
 const PROOFS_PER_SECOND_MAX: u32 = 1_000;

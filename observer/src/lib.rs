@@ -5,11 +5,12 @@
 //! ([`metric`]) and its program ([`program`]), [feeds](feed) the warehouse, and raises [`alerts`].
 //! `member` is the observer of an institution without an auditor's rights, which executes nothing.
 
-pub mod alerts;
 pub mod config;
+mod features;
 pub mod feed;
 mod member;
 pub mod metric;
 pub mod program;
 
 pub use config::ObserverConfig;
+pub use features::compliance::alerts;

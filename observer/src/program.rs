@@ -17,7 +17,8 @@ use tributary_service::{
 };
 use tributary_transport::{Credentials, Role, UnixSockets};
 
-use crate::{ObserverConfig, alerts, feed, member, metric};
+use crate::features::compliance::alerts;
+use crate::{ObserverConfig, feed, member, metric};
 
 /// How long the other threads may take to end after one has failed.
 const STOP_WAIT: Duration = Duration::from_secs(20);

@@ -12,7 +12,7 @@ use tributary_reports::Blocked;
 use crate::act::Act;
 use crate::frame::{Live, Page, Part};
 use crate::merchant::status;
-use crate::orders::list::PAGE_ROWS;
+use crate::payments::list::PAGE_ROWS;
 use crate::table::Table;
 use crate::visit::{Outcome, Visit};
 use crate::{cell, download, withdrawals};

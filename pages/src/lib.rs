@@ -12,27 +12,24 @@
 //! The server renders everything. `assets/app.js` only fetches the same address again, and patches
 //! what has changed. Templates escape every value, and nothing is exempted from that.
 
+mod features;
+mod in_use;
+mod payments;
 mod sign_in;
 mod visit;
 
-mod charter;
-mod clearing;
-mod compliance;
 mod customers;
 mod explorer;
 mod holds;
 mod merchant;
 mod operator;
-mod orders;
 mod people;
-mod policies;
 mod withdrawals;
 
 mod act;
 mod cell;
 mod chart;
 mod download;
-mod features;
 mod frame;
 mod names;
 mod table;
@@ -44,8 +41,11 @@ use axum::response::Redirect;
 use axum::routing::{MethodFilter, get, on, post};
 use tributary_gateway::{Api, GatewaySettings};
 
-use crate::charter::{proposals, propose, vote};
-use crate::explorer::{account, block, chains, payment, proofs, records, search, settlement};
+use crate::explorer::{account, block, chains, payment, proofs, search, settlement};
+use crate::features::charter::{proposals, propose, vote};
+use crate::features::compliance::policies;
+use crate::features::records;
+use crate::features::{charter, clearing, compliance};
 pub use crate::operator::top::Top;
 use crate::visit::{Failure, Site};
 
@@ -109,9 +109,9 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
 fn marketplace() -> Router<Arc<Site>> {
     let act = MethodFilter::GET.or(MethodFilter::POST);
     Router::new()
-        .route("/app/payments", get(orders::list::page))
-        .route("/app/payments/{id}/refund", on(act, orders::refund::part))
-        .route("/app/payments/{id}/refund-all", on(act, orders::refund::whole))
+        .route("/app/payments", get(payments::list::page))
+        .route("/app/payments/{id}/refund", on(act, payments::refund::part))
+        .route("/app/payments/{id}/refund-all", on(act, payments::refund::whole))
         .route("/app/payments/{id}/capture", on(act, holds::acts::capture))
         .route("/app/payments/{id}/void", on(act, holds::acts::void))
         .route("/app/holds", get(holds::all))

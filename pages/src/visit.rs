@@ -18,8 +18,8 @@ use tributary_gateway::sessions::cookie;
 use tributary_gateway::{Api, Caller, GatewaySettings, Place, Problem};
 use tributary_reports::times::Zone;
 
-use crate::features::Features;
 use crate::frame;
+use crate::in_use::Features;
 use crate::merchant::takings::AllTakings;
 use crate::names::{KnownNames, Names};
 use crate::operator::watch::Watch;

@@ -31,7 +31,7 @@ use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::chains::{Chains, Nodes};
-use crate::messages::Messages;
+use crate::features::messages::Messages;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::rights;
 use crate::routes::Routes;

@@ -52,6 +52,7 @@
 //! [`submission`]: tributary_decisions::router::submission
 //! [`redirects`]: tributary_decisions::router::redirects
 
+mod features;
 pub mod frontend;
 
 pub mod admission;
@@ -68,8 +69,6 @@ pub mod chains;
 pub mod leader;
 pub mod routes;
 
-pub mod messages;
-
 pub mod metric;
 pub mod process;
 pub mod program;
@@ -84,5 +83,6 @@ mod status;
 mod trust;
 mod validator_key;
 
+pub use features::messages;
 pub use process::{LoadedConfig, Router, StartError};
 pub use settings::{ProofSettings, RouterLimits, RouterSettings};

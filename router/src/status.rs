@@ -8,8 +8,8 @@ use tributary_service::observe::Readiness;
 use tributary_service::status::ProcessStatus;
 use tributary_transport::{Endpoint, FairLimit};
 
+use crate::features::messages::Messages;
 use crate::frontend::FrontEndHandler;
-use crate::messages::Messages;
 use crate::signing_key::KeyWatch;
 
 pub struct StatusSources {

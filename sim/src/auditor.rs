@@ -26,8 +26,8 @@ use tributary_types::{AccountId, BlockHeight, ChainId, Receipt};
 
 use self::forgeries::{changed, forged_books};
 use crate::cluster::Cluster;
-use crate::mistakes;
-use crate::prng::Prng;
+use crate::faults::mistakes;
+use crate::runtime::prng::Prng;
 use crate::workload::{every_merchant, every_user};
 
 /// Audits are rare, because JSON and signatures take time.

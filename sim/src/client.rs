@@ -11,11 +11,11 @@ use tributary_wire::router::RouterError;
 
 use crate::check::names::reserved_id;
 use crate::context::Context;
-use crate::event::{Event, OrderResult};
 use crate::model::ids::is_kept;
 use crate::orders::{Order, OrderNumber, may_pass_later, refuses_terms};
-use crate::prng::{Chance, Prng};
-use crate::trace::Place;
+use crate::runtime::event::{Event, OrderResult};
+use crate::runtime::prng::{Chance, Prng};
+use crate::runtime::trace::Place;
 use crate::workload::Workload;
 
 /// Most orders in one submission.

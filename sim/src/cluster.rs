@@ -10,7 +10,7 @@ use tributary_ledger::limits::CHAINS_MAX;
 use tributary_replica::ReplicaConfig;
 use tributary_types::{AssetId, ChainId, Hash, InstitutionId, PublicKey, SigningKey};
 
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::scenario::{Engine, Scenario};
 
 /// The asset of most accounts.

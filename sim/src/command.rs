@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use clap::Parser;
 use tributary_ledger::rules_version::RULES_MAX;
 
-use crate::profile::{PROFILES, Profile};
+use crate::faults::profile::{PROFILES, Profile};
 use crate::run::{Report, run};
 use crate::scenario::{Attack, Engine, Overrides, PROGRAM, Scenario};
 use crate::swarm::{Bounds, Outcome, search, swarm};

@@ -10,9 +10,9 @@ use tributary_wire::query::{self, AnswerValue, Query};
 use tributary_wire::witness::Committee;
 
 use crate::context::Context;
-use crate::event::{Answer, Ask, Event};
-use crate::hosted::HostedReplica;
-use crate::trace::Place;
+use crate::node::hosted::HostedReplica;
+use crate::runtime::event::{Answer, Ask, Event};
+use crate::runtime::trace::Place;
 
 /// It shares the network of this front-end.
 pub const READER: Place = Place::Client(0);

@@ -7,21 +7,21 @@ use tributary_ledger::Validators;
 use tributary_types::{ChainId, TimeMs};
 
 use crate::archive::Archive;
-use crate::byzantine::Plan;
 use crate::check::Checks;
 use crate::cluster::Cluster;
-use crate::disk::Disk;
-use crate::event::Event;
+use crate::faults::byzantine::Plan;
+use crate::faults::liars::Memory;
+use crate::faults::links::BrokenLink;
 use crate::growth::Growth;
-use crate::liars::Memory;
-use crate::links::BrokenLink;
-use crate::network::Network;
+use crate::node::disk::Disk;
+use crate::node::snapshots::KeptSnapshots;
 use crate::orders::Orders;
-use crate::prng::Prng;
+use crate::runtime::event::Event;
+use crate::runtime::network::Network;
+use crate::runtime::prng::Prng;
+use crate::runtime::schedule::Schedule;
+use crate::runtime::trace::{Note, Place, Trace};
 use crate::scenario::Scenario;
-use crate::schedule::Schedule;
-use crate::snapshots::KeptSnapshots;
-use crate::trace::{Note, Place, Trace};
 use crate::validators::Roster;
 
 pub struct Context {

@@ -5,6 +5,11 @@
 //! spare, also after an ordered change of validators. A new disk is installed only when no message is on its way any more that was sent with
 //! the old one. Everything else may strike at once.
 
+pub(crate) mod byzantine;
+pub mod liars;
+pub(crate) mod links;
+pub mod mistakes;
+pub mod profile;
 mod timing;
 mod tolerance;
 
@@ -13,13 +18,13 @@ use std::collections::BTreeMap;
 use tributary_replica::store::Checkpoint;
 use tributary_types::ChainId;
 
-use crate::disk::{ActiveDiskFaults, Part};
-use crate::event::Event;
-use crate::mistakes::has_same_state;
+use crate::faults::mistakes::has_same_state;
+use crate::faults::profile::{Fault, Profile};
 use crate::node::Node;
-use crate::profile::{Fault, Profile};
+use crate::node::disk::{ActiveDiskFaults, Part};
+use crate::runtime::event::Event;
+use crate::runtime::trace::Place;
 use crate::scenario::Attack;
-use crate::trace::Place;
 use crate::world::World;
 
 /// Longest duration of a temporary fault.

@@ -12,8 +12,8 @@ use tributary_routing::RouteTable;
 use tributary_types::{AccountId, BlockHeight, ChainId, SlotRange};
 
 use crate::context::Context;
-use crate::event::Event;
-use crate::trace::{Place, Trace};
+use crate::runtime::event::Event;
+use crate::runtime::trace::{Place, Trace};
 
 /// Longest time from the birth file to the start of a node.
 const INSTALL_US_MAX: u64 = 2_000_000;

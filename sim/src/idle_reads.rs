@@ -8,9 +8,9 @@ use tributary_replica::Reply;
 use tributary_types::TimeMs;
 
 use crate::context::Context;
-use crate::hosted::{Caller, HostedReplica, Purpose};
 use crate::node::Node;
-use crate::prng::Chance;
+use crate::node::hosted::{Caller, HostedReplica, Purpose};
+use crate::runtime::prng::Chance;
 
 /// Share of leaders that are asked in each round while there are faults.
 const ASKED: Chance = Chance::percent(10);

@@ -15,57 +15,33 @@
 //! [`profile`] and [`faults`] what goes wrong, and [`check`] what must hold. Methods that return
 //! `Result<_, String>` give the reason in plain words.
 
-pub mod command;
-pub mod failures;
-pub mod run;
-pub mod scenario;
-pub mod swarm;
-pub mod world;
-
-pub mod context;
-pub mod event;
-
-pub mod hosted;
-pub mod node;
-
-mod devices;
-mod effects;
-mod idle_reads;
-mod peers;
-mod receipts;
-mod serve;
-mod snapshots;
-
 pub mod archive;
+pub mod auditor;
+pub mod check;
 pub mod client;
+pub mod cluster;
+pub mod command;
 mod confirmed_reads;
+pub mod context;
+pub mod failures;
+pub mod faults;
 pub mod growth;
+mod idle_reads;
+pub mod model;
+pub mod node;
 pub mod orders;
 mod readers;
 pub mod relay;
+mod restore;
 pub mod router;
-mod routes;
+pub mod run;
+mod runtime;
+pub mod scenario;
+pub mod swarm;
 pub mod validators;
 pub mod workload;
+pub mod world;
 
-mod byzantine;
-pub mod faults;
-pub mod liars;
-mod links;
-pub mod mistakes;
-pub mod profile;
-mod restore;
-
-pub mod auditor;
-pub mod check;
-pub mod model;
-
-pub mod clock;
-pub mod cluster;
-pub mod disk;
-pub mod network;
-pub mod prng;
-pub mod schedule;
-mod sealed;
-pub mod tally;
-pub mod trace;
+pub use faults::{liars, mistakes, profile};
+pub use node::{disk, hosted};
+pub use runtime::{clock, event, network, prng, schedule, tally, trace};

@@ -3,6 +3,16 @@
 //! A process may end at any moment, even between two effects of one step. Only its disk and clock
 //! survive.
 
+pub(crate) mod devices;
+pub mod disk;
+mod effects;
+pub mod hosted;
+mod peers;
+mod receipts;
+pub(crate) mod sealed;
+mod serve;
+pub(crate) mod snapshots;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -11,13 +21,13 @@ use tributary_replica::store::Checkpoint;
 use tributary_replica::{LeadPolicy, Now, Replica, ReplicaConfig, Restored};
 use tributary_types::ChainId;
 
-use crate::clock::Clock;
 use crate::context::Context;
-use crate::event::Event;
-use crate::hosted::HostedReplica;
-use crate::mistakes;
-use crate::prng::{Chance, Prng};
-use crate::trace::Place;
+use crate::faults::mistakes;
+use crate::node::hosted::HostedReplica;
+use crate::runtime::clock::Clock;
+use crate::runtime::event::Event;
+use crate::runtime::prng::{Chance, Prng};
+use crate::runtime::trace::Place;
 
 /// A replica is told the time again when the last time is this old.
 const CLOCK_AGE_US_MAX: u64 = 2_000;

@@ -22,7 +22,7 @@ use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
 use crate::node::Node;
 use crate::orders::Item;
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::workload::every_merchant;
 
 /// A merchant's certificate is for an account of the payment that the question is about.

@@ -19,10 +19,10 @@ use tributary_wire::node::NodeError;
 
 use self::watched::Watched;
 use crate::context::Context;
-use crate::event::{Answer, Ask, Event};
-use crate::liars;
-use crate::prng::Chance;
-use crate::trace::Place;
+use crate::faults::liars;
+use crate::runtime::event::{Answer, Ask, Event};
+use crate::runtime::prng::Chance;
+use crate::runtime::trace::Place;
 
 /// How long a relay waits for an answer.
 const TIMEOUT_US: u64 = 900_000;

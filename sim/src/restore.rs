@@ -28,11 +28,11 @@ use crate::archive::ArchivedPayment;
 use crate::check::{Violation, Witness};
 use crate::cluster::validator_key;
 use crate::context::Context;
-use crate::disk::Disk;
-use crate::event::{Ask, Event};
-use crate::prng::{Chance, Prng};
-use crate::sealed::copies;
-use crate::trace::Place;
+use crate::node::disk::Disk;
+use crate::node::sealed::copies;
+use crate::runtime::event::{Ask, Event};
+use crate::runtime::prng::{Chance, Prng};
+use crate::runtime::trace::Place;
 use crate::world::World;
 
 /// The nodes stay down until no message of theirs is on its way or waits for a paused process.

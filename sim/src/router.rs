@@ -3,6 +3,7 @@
 
 mod batches;
 mod proved;
+mod routes;
 mod trust;
 
 use std::collections::BTreeMap;
@@ -24,11 +25,11 @@ use self::batches::{Origin, PendingBatch};
 use self::trust::{KnownChain, TRUST_TASK};
 use crate::cluster::BANK;
 use crate::context::Context;
-use crate::event::{Answer, Ask, Event, OrderResult};
-use crate::liars;
+use crate::faults::liars;
 use crate::orders::{Item, Order, OrderNumber};
-use crate::routes::Routes;
-use crate::trace::Place;
+use crate::router::routes::Routes;
+use crate::runtime::event::{Answer, Ask, Event, OrderResult};
+use crate::runtime::trace::Place;
 
 /// Interval of requests for the route table.
 const ROUTES_US: u64 = 500_000;

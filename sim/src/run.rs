@@ -3,9 +3,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::check::Violation;
-use crate::profile::Profile;
+use crate::faults::profile::Profile;
+use crate::runtime::tally::Tally;
 use crate::scenario::Scenario;
-use crate::tally::Tally;
 use crate::world::World;
 
 /// The result of a run.

@@ -14,10 +14,10 @@ use tributary_replica::Limits;
 use tributary_types::{ChainId, TimeMs};
 
 pub use self::engines::{Attack, Engine};
-use crate::clock::START;
-use crate::prng::{Chance, Prng};
-use crate::profile::Profile;
+use crate::faults::profile::Profile;
 use crate::restore::RESTORE_MS;
+use crate::runtime::clock::START;
+use crate::runtime::prng::{Chance, Prng};
 
 /// Share of long runs, if long runs are allowed.
 const LONG: Chance = Chance::percent(10);

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use crate::failures::Failures;
 use crate::run::{Report, run};
+use crate::runtime::tally::Tally;
 use crate::scenario::{Overrides, Scenario};
-use crate::tally::Tally;
 
 /// A search ends early after this many failures.
 const SEARCH_FAILURES_MAX: usize = 1_000;

@@ -12,10 +12,10 @@ use tributary_ledger::{Ledger, Validators};
 use tributary_types::{BlockHeight, ChainId};
 
 use crate::context::Context;
-use crate::disk::Disk;
-use crate::event::Event;
-use crate::prng::Chance;
-use crate::trace::Place;
+use crate::node::disk::Disk;
+use crate::runtime::event::Event;
+use crate::runtime::prng::Chance;
+use crate::runtime::trace::Place;
 use crate::world::World;
 
 /// Longest time from an order to the start of the new node.

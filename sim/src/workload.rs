@@ -30,7 +30,7 @@ use tributary_types::{
 
 use crate::context::Context;
 use crate::orders::{Item, Order, OrderNumber};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 
 pub use accounts::{Directory, asset_of, every_merchant, every_user, owner_of};
 pub use terms::SHORT_HOLD_MS_MAX;

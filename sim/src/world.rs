@@ -8,14 +8,14 @@ use crate::check::{ClusterView, Violation, unanswered, under_way, unfinished};
 use crate::client::Client;
 use crate::confirmed_reads::{ConfirmedReader, READER};
 use crate::context::Context;
-use crate::event::Event;
 use crate::node::Node;
-use crate::prng::Prng;
 use crate::readers::Readers;
 use crate::relay::Relay;
 use crate::router::Router;
+use crate::runtime::event::Event;
+use crate::runtime::prng::Prng;
+use crate::runtime::trace::Place;
 use crate::scenario::Scenario;
-use crate::trace::Place;
 use crate::validators::Roster;
 
 /// Virtual time within which the cluster must recover after the faults.
@@ -389,8 +389,8 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hosted::{Caller, Purpose};
-    use crate::profile::Profile;
+    use crate::faults::profile::Profile;
+    use crate::node::hosted::{Caller, Purpose};
     use crate::scenario::{Engine, Overrides};
 
     #[test]

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_client::{AccountName, EngineKind, Parameters, RULES_MAX, Requirements};
 
-use crate::deploy::files::parse_name;
+use crate::admin::deploy::files::parse_name;
 use crate::exit::WrongUsage;
 use crate::times::parse_duration;
 

@@ -20,7 +20,7 @@ use super::layout::{Layout, processes};
 use super::members::LocalMember;
 use super::ports::FreePorts;
 use super::processes::is_supervised;
-use crate::charter::adoption::read_keys;
+use crate::features::charter::adoption::read_keys;
 
 const UNFINISHED: &str = "adding-chain";
 const BIRTH_FILE: &str = "birth.json";

@@ -13,7 +13,7 @@ use tributary_service::with_causes;
 
 use super::layout::Layout;
 use super::processes;
-use crate::commands::chains::{self, ChainState};
+use crate::admin::chains::{self, ChainState};
 use crate::connect::connect;
 use crate::output::{Format, Rows, print as print_rows, print_line};
 

@@ -11,7 +11,7 @@ use tributary_client::{Client, wall_clock};
 use tributary_reports::times::iso;
 
 use super::requests::Requests;
-use crate::sample::SplitMix64;
+use crate::payments::sample::SplitMix64;
 
 /// The first one is the demo's merchant.
 pub const NAMES: [&str; 3] = ["bookshop", "bakery", "cinema"];

@@ -8,10 +8,10 @@ use tributary_client::Client;
 use tributary_objects::{Location, ObjectStore};
 use tributary_warehouse::{Warehouse, WarehouseError};
 
+use crate::audit::warehouse::duckdb::{self, DuckDb};
+use crate::audit::warehouse::{Selection, Source};
 use crate::cluster::layout::Layout;
 use crate::output::{self, Format, print_line};
-use crate::warehouse::duckdb::{self, DuckDb};
-use crate::warehouse::{Selection, Source};
 
 const QUERY: &str = "select merchant, payments, received, refunded, currency from merchant_days \
                      order by received desc limit 5";

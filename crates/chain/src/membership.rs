@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tributary_types::{AccountName, InstitutionId, canonical};
 
-use crate::charter::{ActionClass, Charter, Requirement, Requirements};
+use crate::features::charter::{ActionClass, Charter, Requirement, Requirements};
 
 /// Most institutions that have left. With them, the charter still fits one message.
 pub const DEPARTED_MAX: usize = 256;

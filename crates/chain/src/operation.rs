@@ -11,14 +11,14 @@ use tributary_types::{
     InstitutionId, PaymentId, PublicKey, Reader, canonical, canonical_enum,
 };
 
-use crate::charter::CharterChange;
-use crate::clearing::{AgentOrder, ClearingChange};
-use crate::compliance::ComplianceChange;
+use crate::features::charter::CharterChange;
+use crate::features::charter::resolution::Ballot;
+use crate::features::clearing::{AgentOrder, ClearingChange};
+use crate::features::compliance::ComplianceChange;
+use crate::features::compliance::policy::profile::ProfileChange;
+use crate::features::compliance::regulator::SignedOrder;
+use crate::features::records::{AddDocument, AnswerDocument};
 use crate::placement::PlaceAccount;
-use crate::policy::profile::ProfileChange;
-use crate::record::{AddDocument, AnswerDocument};
-use crate::regulator::SignedOrder;
-use crate::resolution::Ballot;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
 use crate::signers::{SignersChange, SignersOrder};

@@ -7,7 +7,7 @@ use tributary_types::{
     SignatureCheck, SigningKey, TimeMs, canonical, canonical_enum, verify_all,
 };
 
-use crate::record::DocumentFingerprint;
+use crate::features::records::DocumentFingerprint;
 use crate::terms::Terms;
 
 /// Most keys of one account.

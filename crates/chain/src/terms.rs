@@ -4,7 +4,6 @@
 //! costs nothing more, and histories and proofs have the same records for all payments.
 
 mod encoding;
-mod exchange;
 
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
@@ -13,14 +12,14 @@ use tributary_types::{
     TimeMs, canonical,
 };
 
-pub use self::exchange::{
+use crate::certificate::Certificate;
+pub use crate::features::exchange::path::{
     ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, by_accounts, end_to_end,
     tested_for_payee, tested_for_payer,
 };
-use crate::certificate::Certificate;
+use crate::features::records::DocumentFingerprint;
 use crate::header::Header;
 use crate::merkle::{MerklePath, TreeCommitment};
-use crate::record::DocumentFingerprint;
 use crate::signers::{JointSignature, KeySignature};
 
 /// Most legs of one split, the payment's own included.

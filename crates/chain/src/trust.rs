@@ -14,7 +14,7 @@ use tributary_types::{
     canonical_enum,
 };
 
-use crate::charter::{MEMBERS_MAX, MemberKeys};
+use crate::features::charter::{MEMBERS_MAX, MemberKeys};
 use crate::shape::SHAPE_MESSAGE_BYTES_MAX;
 
 /// Most CAs of one member.

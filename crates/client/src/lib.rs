@@ -150,16 +150,11 @@
 mod pay;
 
 mod read;
-mod records;
 
 mod admin;
-mod clearing;
-pub mod compliance;
 mod connect;
-mod documents;
 mod errors;
-pub mod market;
-pub mod messages;
+mod features;
 
 mod compat;
 
@@ -176,23 +171,24 @@ pub use admin::evidence::{ChainEvidence, Offence};
 pub use admin::opening::NewUser;
 pub use admin::operations::{operation, status_change};
 pub use admin::rules::{RulesChanged, RulesError, UnreadyReplica};
-pub use clearing::{
-    Clearing, ClosedWindow, OpeningError, Positions, Uncounted, UncountedSum, WindowError,
-};
 pub use connect::access::Access;
 pub use connect::client::{AsOf, Client};
 pub use connect::named_router::{NamedRouter, NamedRouterError};
 pub use connect::settings::{ClientConfig, ConfigError, DEADLINE_DEFAULT, load_genesis};
-pub use documents::{Salt, fingerprint};
 pub use errors::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError,
 };
+pub use features::clearing::{
+    Clearing, ClosedWindow, OpeningError, Positions, Uncounted, UncountedSum, WindowError,
+};
+pub use features::exchange::exchanges::{BrokenPath, RefundableExchange};
+pub use features::records::RecordPage;
+pub use features::records::documents::{Salt, fingerprint};
 #[doc(hidden)]
 pub use pay::attempts::Attempts;
 pub use pay::batches::SignBatchesError;
 pub use pay::draft::PaymentDraft;
-pub use pay::exchanges::{BrokenPath, RefundableExchange};
 pub use pay::holds::HoldReport;
 pub use pay::id::{new_payment_id, new_payment_ids, wall_clock};
 pub use pay::keys::{EmptyKey, KEY_KEPT_MIN, Key};
@@ -218,13 +214,13 @@ pub use read::proofs::{verify_balance, verify_outcome};
 #[doc(hidden)]
 pub use read::searched_blocks::SearchedBlocks;
 pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
-pub use records::RecordPage;
 pub use tributary_decisions::sdk::headroom::{HEADROOM_WAIT, OnNoHeadroom};
 pub use tributary_decisions::sdk::undecided::{
     ItemError, ItemFailure, ItemResult, ResultWithCause,
 };
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
+pub use features::{compliance, exchange as market, messages};
 /// The charter of a consortium.
 pub use tributary_chain::charter::{
     ActionClass, Adoption, Charter, CharterChange, CharterError, Member, MemberKeys, Requirement,

@@ -5,11 +5,9 @@
 //! queries of some tables, which a file in `migrations/` creates.
 
 pub mod access;
-pub mod alerts;
+mod features;
 pub mod index;
-pub mod iso20022;
 pub mod names;
-pub mod screening;
 pub mod texts;
 pub mod webhooks;
 pub mod withdrawals;
@@ -23,7 +21,6 @@ mod folder;
 mod leases;
 mod location;
 mod migrations;
-mod payee_misses;
 mod pool;
 mod sql;
 
@@ -31,4 +28,7 @@ pub use copy::Copied;
 pub use database::{Database, Owner};
 pub use decision::{Decision, Reason};
 pub use error::{Error, Result};
+pub use features::compliance::alerts;
+pub use features::compliance::screening;
+pub use features::iso20022;
 pub use location::Location;

@@ -8,8 +8,8 @@ use tributary_service::shutdown::TaskFailure;
 use tributary_transport::{BindError, CredentialsError, RevocationFileError};
 use tributary_types::{ChainId, Hash};
 
-use crate::cluster::ClusterError;
-use crate::packs::PacksError;
+use crate::history::packs::PacksError;
+use crate::node::cluster::ClusterError;
 
 /// Why a node does not start. The message is one sentence. Data on disk are unchanged.
 #[derive(Debug, Error)]

@@ -12,64 +12,38 @@
 //! - Reads never go back in time.
 //! - A peer that misbehaves harms no other peer.
 
-pub mod backup;
-pub mod checked;
-pub mod cluster;
-pub mod config;
-pub mod error;
-pub mod host;
-pub mod node_keys;
-pub mod observer;
-pub mod packs;
-pub mod program;
-pub mod signatures;
-pub mod survey;
-pub mod wiring;
-
-mod archive;
 mod chain;
-mod drain;
-mod epoch;
-mod generation;
-mod hosted;
-mod identity;
-mod log;
-mod measure;
-mod network;
-mod priority;
-mod readiness;
-mod replay;
-mod replicas;
-mod sealed;
+mod compat;
+pub mod error;
+mod history;
+mod node;
+pub mod observer;
 mod server;
-mod snapshots;
-mod status;
-mod stop;
+pub mod signatures;
 mod storage;
-mod topology_follower;
-mod trust;
-mod unsaved;
 
 /// What the fuzz targets use. It may change at any time.
 #[doc(hidden)]
 pub mod fuzzing {
-    pub use crate::archive::block::Block;
-    pub use crate::archive::frame;
-    pub use crate::archive::id_times::{IdTimes, KnownTimes};
-    pub use crate::archive::verify::{ChainRules, stored};
-    pub use crate::packs::fuzzing as packs;
+    pub use crate::history::archive::block::Block;
+    pub use crate::history::archive::frame;
+    pub use crate::history::archive::id_times::{IdTimes, KnownTimes};
+    pub use crate::history::archive::verify::{ChainRules, stored};
+    pub use crate::history::packs::fuzzing as packs;
 }
 
 /// The readers of an archive, for measurements in simulated time. It may change at any time.
 #[doc(hidden)]
 pub mod reading {
-    pub use crate::archive::blocks::BlockReader;
-    pub use crate::archive::marks::Marks;
-    pub use crate::archive::marks::marker::Marker;
-    pub use crate::archive::marks::seek::History;
+    pub use crate::history::archive::blocks::BlockReader;
+    pub use crate::history::archive::marks::Marks;
+    pub use crate::history::archive::marks::marker::Marker;
+    pub use crate::history::archive::marks::seek::History;
 }
 
-pub use checked::Checked;
-pub use config::NodeConfig;
 pub use error::{HostError, StartError};
-pub use host::Host;
+pub use history::{backup, packs};
+pub use node::checked::Checked;
+pub use node::config::NodeConfig;
+pub use node::host::Host;
+pub use node::{checked, cluster, config, host, node_keys, program, survey, wiring};

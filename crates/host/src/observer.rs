@@ -61,14 +61,14 @@ use self::history::History;
 use self::nodes::Nodes;
 use self::restores::Restores;
 use self::server::Server;
-use crate::archive::search::IdWindow;
-use crate::config::Limits;
-use crate::packs::{PackSettings, PacksError};
+use crate::history::archive::search::IdWindow;
+use crate::history::packs::{PackSettings, PacksError};
+use crate::node::config::Limits;
+use crate::node::stop::Stop;
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::query::Queries;
 use crate::server::receipts::ReceiptProofs;
 use crate::signatures::SignaturePool;
-use crate::stop::Stop;
 
 /// What an observer needs to start.
 #[derive(Debug)]

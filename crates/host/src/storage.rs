@@ -6,6 +6,11 @@
 //!                    pages, sealed pages and bodies), the marks of histories, and the index of packs
 //! ```
 
+pub(crate) mod log;
+pub(crate) mod sealed;
+pub(crate) mod snapshots;
+mod unsaved;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -21,12 +26,12 @@ use tributary_storage::{
 };
 use tributary_types::ChainId;
 
-use crate::archive::marks::Marks;
 use crate::error::StartError;
-use crate::hosted::HostedChains;
-use crate::log::SharedLog;
-use crate::measure;
-use crate::packs::{self, Packs};
+use crate::history::archive::marks::Marks;
+use crate::history::packs::{self, Packs};
+use crate::node::hosted::HostedChains;
+use crate::node::measure;
+use crate::storage::log::SharedLog;
 
 /// How often the log's files are purged.
 const MAINTENANCE_INTERVAL_MS: u64 = 2_000;

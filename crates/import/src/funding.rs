@@ -5,8 +5,6 @@
 //! no more money. So a file that repeats them and adds others, as a month does with its first week,
 //! gets money only for the others, even if the first import was interrupted.
 
-mod released;
-
 use anyhow::{Result, ensure};
 use tributary_client::{AccountStatus, Amount, PaymentId};
 
@@ -40,11 +38,11 @@ impl std::str::FromStr for Opening {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Funding {
     /// The sum of the digests of the rows that it spends. `None` for a fixed amount.
-    digest: Option<u128>,
+    pub(crate) digest: Option<u128>,
     /// What its unpaid rows spend, or the fixed amount.
-    needed: u128,
+    pub(crate) needed: u128,
     /// The part of that for which money was created before.
-    covered: u128,
+    pub(crate) covered: u128,
     attempt: u16,
     open_id: Option<PaymentId>,
     pub is_created: bool,
@@ -159,7 +157,7 @@ impl Import {
         self.opening_for(at, self.funding[at].digest, amount)
     }
 
-    fn opening_for(&self, at: usize, digest: Option<u128>, amount: Amount) -> Item {
+    pub(crate) fn opening_for(&self, at: usize, digest: Option<u128>, amount: Amount) -> Item {
         let purpose = digest.map_or_else(|| "once".to_owned(), |it| format!("{it:032x}"));
         let reference = self.opening_reference(at, &purpose);
         Item::of_opening(&self.client, (at, &self.accounts[at]), reference, amount)

@@ -4,6 +4,7 @@
 //! them. An [`Import`] then compares the rows with the cluster and the [`journal`], and pays those
 //! that are not paid yet. Its [`report`] tells what became of each.
 
+mod compat;
 pub mod journal;
 pub mod limits;
 pub mod map;

@@ -7,7 +7,6 @@
 pub(crate) mod messages;
 pub(crate) mod operations;
 pub(crate) mod payments;
-pub(crate) mod records;
 pub(crate) mod topology;
 
 use std::collections::BTreeMap;
@@ -15,10 +14,10 @@ use std::collections::BTreeMap;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{ChainId, Hash, canonical};
 
-use crate::clearing::ClearingHouse;
 use crate::collections::hashed::Hashed;
 use crate::collections::table::Table;
-use crate::hf::records::Records;
+use crate::features::clearing::ClearingHouse;
+use crate::features::records::Records;
 use crate::hf::topology::StoredTopology;
 use crate::limits::CHAINS_MAX;
 use crate::state::Core;

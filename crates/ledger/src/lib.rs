@@ -19,18 +19,17 @@
 //! | [`state`] | the parts of the state, with their roots, pages, restore and validation |
 //! | [`collections`] | the tables and queues of which those parts are built |
 
+mod features;
 pub mod genesis;
 pub mod ledger;
+mod notices;
 
 mod execute;
 mod hf;
 mod user;
 
-pub mod clearing;
-pub mod compliance;
 pub mod engine;
 pub mod epochs;
-pub mod governance;
 mod resharding;
 pub mod sealed;
 pub mod signers;
@@ -64,6 +63,7 @@ pub use collections::queue::QueueCommitment;
 pub use engine::{BftState, EngineState};
 pub use epochs::EpochsView;
 pub use execute::rules_change::RulesView;
+pub use features::{charter as governance, clearing, compliance};
 pub use genesis::{ChainKind, ChainSpec, Genesis, GenesisError, Parameters};
 pub use ledger::{AdmissionError, BlockResult, DeliveryCheck, Ledger, check_body_limits};
 pub use outcome::BlockOutcomes;

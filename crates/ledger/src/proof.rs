@@ -8,22 +8,21 @@
 //! A proof has exactly one JSON form. Any other form is refused.
 
 mod block;
-mod clearing;
-mod documents;
 mod epochs;
 mod evidence;
-mod exchange;
 mod routes;
 mod shape;
 mod topology;
 mod trust;
 
+pub use crate::features::clearing::proof::{ClearingProof, ClearingProofParts, ClearingRoots};
+pub use crate::features::exchange::proof::{ExchangeProof, ProvedLeg};
+pub use crate::features::records::proof::{
+    DocumentProof, PaymentDocumentProof, RecordProof, RecordProofParts,
+};
 pub use block::BlockProof;
-pub use clearing::{ClearingProof, ClearingProofParts, ClearingRoots};
-pub use documents::{DocumentProof, PaymentDocumentProof, RecordProof, RecordProofParts};
 pub use epochs::EpochsProof;
 pub use evidence::EvidenceProof;
-pub use exchange::{ExchangeProof, ProvedLeg};
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
 pub(crate) use topology::with_topology;
@@ -379,13 +378,13 @@ fn verify_descent(
 }
 
 /// Checks that a header commits to these parts.
-fn verify_state(header: &Header, parts: &StateParts) -> Result<(), ProofError> {
+pub(crate) fn verify_state(header: &Header, parts: &StateParts) -> Result<(), ProofError> {
     let (expected, found) = (header.state_root, parts.root());
     if expected == found { Ok(()) } else { Err(ProofError::StateRoot { expected, found }) }
 }
 
 /// Checks that a header commits to this receipts tree.
-fn verify_receipts(header: &Header, tree: &TreeCommitment) -> Result<(), ProofError> {
+pub(crate) fn verify_receipts(header: &Header, tree: &TreeCommitment) -> Result<(), ProofError> {
     let (expected, found) = (header.receipts_root, receipts_root(tree));
     if expected == found { Ok(()) } else { Err(ProofError::ReceiptsRoot { expected, found }) }
 }

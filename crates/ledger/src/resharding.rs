@@ -20,11 +20,10 @@
 
 mod accounts;
 mod copy;
-mod former_owners;
+pub(crate) mod former_owners;
 mod give;
 mod joining;
-mod message;
-mod orders;
+mod operator_orders;
 mod ownership;
 mod placement;
 mod receive;
@@ -38,10 +37,10 @@ use tributary_types::{AccountClass, AccountId, ChainId};
 
 pub(crate) use self::copy::Giving;
 pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
-pub(crate) use self::message::{ExchangeLeg, ShapeMessage, TransferMoved};
 pub(crate) use self::ownership::Item;
 pub(crate) use self::slot_rows::{OnMove, ROW_BYTES_MAX, ROWS_COUNTED_MAX, SlotRow, of_payers};
 pub(crate) use self::state::{ShapeHashes, ShapeState};
+pub(crate) use crate::notices::{ExchangeLeg, ShapeMessage, TransferMoved};
 
 use crate::ledger::{ChainState, Ledger};
 use crate::shape::{ChainStatus, Move, ShapeView};
@@ -60,7 +59,7 @@ impl Ledger {
             moves: plan
                 .moves
                 .iter()
-                .map(|it| Move { ranges: orders::ascending(&it.ranges), ..it.clone() })
+                .map(|it| Move { ranges: operator_orders::ascending(&it.ranges), ..it.clone() })
                 .collect(),
             step: plan.step,
         })

@@ -2,11 +2,9 @@
 //!
 //! [`crate::execute::entry`] looks up the key, and calls the module for the payment's purpose.
 
-mod exchanges;
 mod holds;
 mod issuer_keys;
 mod keys;
-mod quotes;
 mod refunds;
 mod splits;
 mod state;

@@ -5,7 +5,6 @@
 //! ([`transfers`]), and so does an exchange for a customer there ([`exchanges`]). At the end of a block, waiting refunds are paid and, when due, proxies settle
 //! ([`settlement`]).
 
-pub(crate) mod exchanges;
 pub(crate) mod funding;
 pub(crate) mod messages;
 mod moved_payees;

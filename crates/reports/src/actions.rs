@@ -1,7 +1,10 @@
 //! The steps of moving money that the command line and the gateway share. They check no API key and print nothing.
 
+pub mod currencies;
+pub mod outcome;
 mod prediction;
 mod refusals;
+pub mod withdrawals;
 
 use std::slice::from_ref;
 use std::time::Duration;

@@ -1,5 +1,9 @@
 //! What release 0.2 offered, and only programs outside this repository still call.
 
+pub mod display_names;
+pub(crate) mod old_files;
+mod take_over;
+
 use tributary_client::{Balance, MerchantTotals, Money, Payment, PaymentId, Receipt};
 
 use crate::{Line, PaymentWords, Term};

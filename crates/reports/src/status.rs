@@ -13,7 +13,10 @@ pub mod findings;
 pub mod forecasts;
 pub mod gateway;
 mod process;
+pub mod progress;
+pub mod routers;
 pub mod stops;
+pub mod validators;
 pub mod values;
 pub mod view;
 

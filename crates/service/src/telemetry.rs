@@ -10,7 +10,7 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use thiserror::Error;
 use tracing_subscriber::EnvFilter;
 
-use crate::old_metrics::add_old_names;
+use crate::compat::old_metrics::add_old_names;
 
 /// Upper bounds of histograms whose names end in `_seconds`: from 0.1 ms to 60 s, about three in
 /// each power of ten.

@@ -15,6 +15,7 @@
 //! | `writer/` | merging files, closing days, and setting aside what a restore has lost |
 //! | `verify/` | the checks |
 
+mod features;
 mod table;
 
 mod batch;
@@ -38,12 +39,12 @@ mod tests;
 
 pub use day::Day;
 pub use error::{Finding, WarehouseError};
+pub use features::exchange::exchange_ends;
 pub use manifest::entry::{Head, Scope};
 pub use manifest::state::Summary;
 pub use reader::history::{BlockContent, History};
 pub use reader::{TableFile, Warehouse};
 pub use rows::block::{Completed, completed_payments};
-pub use rows::exchanges::exchange_ends;
 pub use rows::outcomes::Stage;
 pub use table::{Column, ColumnKind, Table};
 pub use verify::report::Report;

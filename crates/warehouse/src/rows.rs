@@ -6,7 +6,6 @@
 pub(crate) mod block;
 
 pub(crate) mod deliveries;
-pub(crate) mod exchanges;
 pub(crate) mod movements;
 pub(crate) mod operations;
 pub(crate) mod outcomes;
@@ -14,4 +13,3 @@ pub(crate) mod place;
 
 pub(crate) mod balances;
 pub(crate) mod names;
-pub(crate) mod windows;

@@ -24,6 +24,7 @@ use self::days::Closing;
 use self::output::Output;
 use crate::day::Day;
 use crate::error::{Result, WarehouseError, damaged};
+use crate::features::clearing::{self, WindowKey};
 use crate::manifest::entry::{Change, Contents, Head, MANIFEST_FOLDER, Scope};
 use crate::manifest::publish::{Label, Publisher};
 use crate::manifest::state::Summary;
@@ -31,7 +32,6 @@ use crate::rows::block::BlockRows;
 use crate::rows::names::{NAME_TABLES, Name, Names};
 use crate::rows::outcomes::{Outcome, Stage};
 use crate::rows::place::Place;
-use crate::rows::windows::{self, WindowKey};
 use crate::table::Table;
 use crate::trust::Trust;
 
@@ -231,10 +231,10 @@ impl Writer {
     /// [`WarehouseError::Refused`] if the proof does not hold.
     pub fn add_window(&mut self, proof: &ClearingProof) -> Result<()> {
         let is_whole = self.publisher.state.last.scope == Scope::Cluster;
-        let key = windows::check(proof, &self.trust, is_whole)
+        let key = clearing::check(proof, &self.trust, is_whole)
             .map_err(|error| refused(format_args!("the proof of a window: {error}")))?;
         if self.windows.insert(key) {
-            windows::render(proof, self.waiting.entry(self.without_day()).or_default());
+            clearing::render(proof, self.waiting.entry(self.without_day()).or_default());
         }
         Ok(())
     }
@@ -327,7 +327,7 @@ impl Writer {
         }
         for file in contents.files_of(Table::Windows) {
             publisher.each_row(file, Some(&["asset", "number"]), |row| {
-                self.windows.insert(windows::key_of(row)?);
+                self.windows.insert(clearing::key_of(row)?);
                 Some(())
             })?;
         }

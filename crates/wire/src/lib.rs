@@ -13,24 +13,26 @@
 mod batch_outcomes;
 pub mod blocks;
 pub mod canonical;
+mod compat;
+mod features;
 mod growing_buffer;
 pub mod history;
-pub mod messages;
 pub mod node;
 mod outcomes;
 pub mod peer;
 pub mod query;
 pub mod receipts;
 pub mod refusal;
-pub mod released;
 pub mod router;
 pub mod witness;
 
 pub use batch_outcomes::BatchOutcomes;
 pub use canonical::Canonical;
-pub use refusal::RefusalCause;
+pub use compat::released;
 #[doc(hidden)]
-pub use released::{denial, outdated, placed};
+pub use compat::released::{denial, outdated, placed};
+pub use features::messages;
+pub use refusal::RefusalCause;
 
 use std::hint::black_box;
 

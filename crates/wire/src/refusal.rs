@@ -1,13 +1,13 @@
 //! The refusals that a program acts on, rather than only shows.
 //!
-//! Programs of releases 0.1 and 0.2 send and expect them as text: see [`crate::released`].
+//! Programs of releases 0.1 and 0.2 send and expect them as text: see [`crate::compat::released`].
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use tributary_types::AccountId;
 
-use crate::released::{denial, outdated, placed};
+use crate::compat::released::{denial, outdated, placed};
 use crate::router::RouterError;
 
 /// This refusal is for single items, whose errors are not translated for released programs. So it is

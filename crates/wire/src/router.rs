@@ -11,7 +11,7 @@ use tributary_ledger::proof::RoutesProof;
 use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, canonical};
 
 use crate::canonical::Canonical;
-use crate::messages::{MessageReply, MessageRequest};
+use crate::features::messages::{MessageReply, MessageRequest};
 use crate::node::Submitted;
 use crate::outcomes;
 use crate::query::{Answer, EngineStatus, Query};

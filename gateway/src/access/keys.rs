@@ -9,11 +9,11 @@ use tokio::task::spawn_blocking;
 use tributary_client::{TimeMs, wall_clock};
 
 use super::snapshot::{Keys, Snapshot};
+use crate::access::api_keys::{ApiKey, UsedKey, id_in};
 use crate::api::Api;
-use crate::api_keys::{ApiKey, UsedKey, id_in};
-use crate::catalogue::Code;
 use crate::problem::Problem;
-use crate::room::Room;
+use crate::problem::catalogue::Code;
+use crate::server::room::Room;
 
 /// An unchanged snapshot is saved this often, for its time.
 const SAVE_INTERVAL_MS: u64 = 60_000;

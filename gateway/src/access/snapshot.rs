@@ -11,7 +11,7 @@ use tributary_database::Database;
 use tributary_database::access::KeyRow;
 use tributary_files::PRIVATE_MODE;
 
-use crate::api_keys::ApiKey;
+use crate::access::api_keys::ApiKey;
 
 const FILE: &str = "known-api-keys.json";
 

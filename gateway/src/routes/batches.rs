@@ -12,14 +12,14 @@ use tokio::time::timeout_at;
 use utoipa::ToSchema;
 
 use super::payments::NewPayment;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader};
+use crate::access::caller::Caller;
 use crate::limits::{BATCH_PAYMENTS_MAX, READS_AT_ONCE_MAX};
-use crate::payment::Payment;
+use crate::payments::payment::Payment;
+use crate::payments::submit::Submission;
+use crate::problem::catalogue::Code;
 use crate::problem::{Document, Problem, unanswered};
-use crate::room::Place;
-use crate::submit::Submission;
+use crate::server::input::{JsonBody, KeyHeader};
+use crate::server::room::Place;
 
 /// A larger batch gets all its memory at once, which saves copies.
 const SMALL_BATCH: usize = 1_024;

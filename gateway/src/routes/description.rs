@@ -10,9 +10,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::api::Api;
-use crate::catalogue::{self, Code, ProblemType};
-use crate::input::Segment;
 use crate::problem::Problem;
+use crate::problem::catalogue::{self, Code, ProblemType};
+use crate::server::input::Segment;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";

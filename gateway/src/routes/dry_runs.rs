@@ -10,18 +10,18 @@ use tributary_client::{
 use tributary_reports::actions::{Checks, Prediction};
 use utoipa::ToSchema;
 
-use super::exchanges::NewExchange;
 use super::holds::NewHold;
 use super::payments::{Headers, NewPayment};
 use super::refunds::NewRefund;
 use super::splits::NewSplit;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::input::{JsonBody, KeyHeader, Nothing, Query};
-use crate::parties::AccountType;
-use crate::policies::Rule;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
+use crate::accounts::parties::AccountType;
+use crate::features::compliance::policies::Rule;
+use crate::features::exchange::routes::exchanges::NewExchange;
+use crate::payments::submit::Submission;
 use crate::problem::Problem;
-use crate::submit::Submission;
+use crate::server::input::{JsonBody, KeyHeader, Nothing, Query};
 
 #[derive(Serialize, ToSchema)]
 pub struct DryRun {
@@ -111,7 +111,9 @@ pub async fn dry_run(
     let mut request = body.object::<NewPayment>()?.with_key(key)?;
     request.id.get_or_insert_with(new_payment_id);
     let submission = match request.to {
-        Some(_) => Box::pin(super::payees::prepare(request, &caller)).await?.0,
+        Some(_) => {
+            Box::pin(crate::features::messages::routes::payees::prepare(request, &caller)).await?.0
+        }
         None => request.prepare(&caller).await?,
     };
     check(&caller, &submission).await

@@ -7,14 +7,14 @@ use tributary_client::{AccountClass, PaymentId};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
+use crate::accounts::onboarding::own_account;
 use crate::accounts::{Account, in_path};
 use crate::api::Api;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{Nothing, Query, Segment};
-use crate::onboarding::own_account;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{Nothing, Query, Segment};
 
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
@@ -37,7 +37,7 @@ async fn erase_payment_texts(
 ) -> Result<StatusCode, Problem> {
     caller.require(Scope::Admin)?;
     caller.log_act("erase the texts of a payment", &id.to_string()).await?;
-    match crate::texts::erase_payment(&caller, id).await? {
+    match crate::payments::texts::erase_payment(&caller, id).await? {
         true => Ok(StatusCode::NO_CONTENT),
         false => Err(Code::NotFound.because("no payment and no text has this id")),
     }
@@ -79,5 +79,5 @@ async fn erase_merchant_payment_texts(
     caller.require(Scope::Admin)?;
     let merchant = own_account(&caller, AccountClass::Hf, merchant).await?;
     caller.log_act("erase the texts of a merchant's payments", &merchant.to_string()).await?;
-    crate::texts::erase_merchant(&caller, merchant).await.map(|()| StatusCode::NO_CONTENT)
+    crate::payments::texts::erase_merchant(&caller, merchant).await.map(|()| StatusCode::NO_CONTENT)
 }

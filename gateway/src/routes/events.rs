@@ -14,19 +14,19 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::lists::page_limit;
 use super::streams;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
 use crate::api::Api;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::event::{self, Event, Selection};
-use crate::event_types::EventTypes;
-use crate::feed_cursor::FeedCursor;
-use crate::index::IndexCoverage;
-use crate::input::{Parsed, Query};
+use crate::events::event::{self, Event, Selection};
+use crate::events::event_types::EventTypes;
+use crate::events::feed_cursor::FeedCursor;
+use crate::events::stream_start::StreamStart;
+use crate::payments::index::IndexCoverage;
+use crate::payments::texts::READ_WAIT;
 use crate::problem::Problem;
-use crate::stream_start::StreamStart;
-use crate::texts::READ_WAIT;
+use crate::problem::catalogue::Code;
+use crate::server::input::{Parsed, Query};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -7,14 +7,14 @@ use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{Parsed, Query, Text};
-use crate::parties::{AccountType, Kind, Party, Side};
-use crate::payment::{Status, url_of};
+use crate::accounts::parties::{AccountType, Kind, Party, Side};
+use crate::payments::payment::{Status, url_of};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{Parsed, Query, Text};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -10,12 +10,12 @@ use utoipa::{IntoParams, ToSchema};
 use super::lists::{
     Pair, from_index, page_limit, period, with_accounts, with_cursor, with_details,
 };
+use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::caller::Caller;
-use crate::hold::Hold;
-use crate::index::IndexCoverage;
-use crate::input::{Parsed, Query, Text};
+use crate::payments::hold::Hold;
+use crate::payments::index::IndexCoverage;
 use crate::problem::Problem;
+use crate::server::input::{Parsed, Query, Text};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -19,17 +19,19 @@ use super::payments::{Headers, reference};
 use super::refunds::{check_currency, customer_for, lookup_problem, optional_customer};
 use super::signers::PaymentSignatures;
 use super::splits::{NewLeg, find_legs};
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::hold::Hold;
-use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
-use crate::money::checked_text;
-use crate::parties::AccountType;
-use crate::payment::{OtherLeg, Payment};
+use crate::accounts::parties::AccountType;
+use crate::payments::hold::Hold;
+use crate::payments::money::checked_text;
+use crate::payments::payment::{OtherLeg, Payment};
+use crate::payments::submit::{Identity, Submission};
+use crate::problem::catalogue::Code;
 use crate::problem::{Problem, unanswered};
-use crate::submit::{Identity, Submission};
+use crate::server::input::{
+    JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text,
+};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -12,13 +12,13 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::lists::{page_limit, with_cursor};
+use crate::access::api_keys::{self, AmountLimits, Rights, Scope, is_id};
+use crate::access::caller::Caller;
 use crate::accounts::{Account, in_path, no_such_account};
 use crate::api::Api;
-use crate::api_keys::{self, AmountLimits, Rights, Scope, is_id};
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, Nothing, Query, Segment, Text};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{JsonBody, Nothing, Query, Segment, Text};
 
 /// Every gateway has all valid keys in memory.
 const KEYS_MAX: i64 = 100_000;

@@ -18,15 +18,15 @@ use tributary_reports::times::{DayOrTime, Zone};
 use tributary_reports::{PresentPayment, texts};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::index::{self, IndexCoverage};
-use crate::input::{Parsed, Query, Text};
 use crate::limits::{PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
-use crate::payment::Payment;
+use crate::payments::index::{self, IndexCoverage};
+use crate::payments::payment::Payment;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{Parsed, Query, Text};
 
 const COLUMNS: [&str; 12] = [
     "id",

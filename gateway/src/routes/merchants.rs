@@ -17,18 +17,18 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::lists::{page_limit, with_cursor};
-use crate::accounts::{Account, in_path, no_such_account};
-use crate::api::Api;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
-use crate::limits::PAGE_ENTRIES_MAX;
-use crate::onboarding::{
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
+use crate::accounts::onboarding::{
     AccountTexts, Blocks, Opened, Opening, StatusOfAccount, change_of, change_status, change_texts,
     erase, filter_of, own_account, profile_of,
 };
+use crate::accounts::{Account, in_path, no_such_account};
+use crate::api::Api;
+use crate::limits::PAGE_ENTRIES_MAX;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
 
 const CLASS: AccountClass = AccountClass::Hf;
 

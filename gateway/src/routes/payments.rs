@@ -16,18 +16,18 @@ use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
 use super::batches::{self, BatchResults};
-use super::payees;
 use super::signers::PaymentSignatures;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
+use crate::accounts::parties::{AccountType, Kind, Party, Side, check_same_type};
 use crate::api::Api;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
-use crate::parties::{AccountType, Kind, Party, Side, check_same_type};
-use crate::payment::Payment;
+use crate::features::messages::routes::payees;
+use crate::payments::payment::Payment;
+use crate::payments::submit::{Identity, Submission};
 use crate::problem::Problem;
-use crate::submit::{Identity, Submission};
+use crate::problem::catalogue::Code;
+use crate::server::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
 
 pub const PATH: &str = "/v1/payments";
 
@@ -36,24 +36,24 @@ pub const PATH: &str = "/v1/payments";
 #[schema(example = json!({"payer": "c1", "payee": "m1", "amount": "250", "currency": "GBP"}))]
 pub struct NewPayment {
     #[serde(default)]
-    pub(super) kind: Kind,
+    pub(crate) kind: Kind,
     /// A name or an id. An `issue` has none.
     #[schema(value_type = Option<String>)]
-    pub(super) payer: Option<Parsed<Account>>,
+    pub(crate) payer: Option<Parsed<Account>>,
     /// Whose name `payer` is. It matters for a `transfer` and a `redeem`: the default is `customer`.
-    pub(super) payer_type: Option<AccountType>,
+    pub(crate) payer_type: Option<AccountType>,
     /// A name or an id. A `redeem` has none.
     #[schema(value_type = Option<String>)]
-    pub(super) payee: Option<Parsed<Account>>,
+    pub(crate) payee: Option<Parsed<Account>>,
     /// Whose name `payee` is. It matters for a `transfer` and an `issue`: the default is `customer`.
-    pub(super) payee_type: Option<AccountType>,
+    pub(crate) payee_type: Option<AccountType>,
     /// In place of `payee` and `kind`: an address such as `bob*bravo`. The payment is made only if
     /// `payee_name` matches. A customer pays, and not in a batch.
     #[schema(value_type = Option<String>, max_length = 255)]
-    pub(super) to: Option<Box<Parsed<Address>>>,
+    pub(crate) to: Option<Box<Parsed<Address>>>,
     /// Only with `to`.
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
-    pub(super) payee_name: Option<Box<Text>>,
+    pub(crate) payee_name: Option<Box<Text>>,
     /// In minor units.
     #[schema(value_type = String, pattern = "^[0-9]+$")]
     amount: Amount,

@@ -11,18 +11,18 @@ use tributary_reports::actions::prepare_refund;
 use tributary_types::Signature;
 use utoipa::ToSchema;
 
-use super::exchanges::refund_needs_quote;
 use super::payments::{Headers, reference};
 use super::signers::PaymentSignatures;
+use crate::access::api_keys::Scope;
+use crate::access::caller::{Caller, not_its_merchant};
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::{Caller, not_its_merchant};
-use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
-use crate::money::checked_text;
-use crate::payment::{OtherLeg, Payment};
+use crate::features::exchange::routes::exchanges::refund_needs_quote;
+use crate::payments::money::checked_text;
+use crate::payments::payment::{OtherLeg, Payment};
+use crate::payments::submit::{Identity, Submission};
 use crate::problem::Problem;
-use crate::submit::{Identity, Submission};
+use crate::problem::catalogue::Code;
+use crate::server::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

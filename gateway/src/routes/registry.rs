@@ -5,10 +5,10 @@ use serde::Serialize;
 use tributary_client::AssetCode;
 use utoipa::ToSchema;
 
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::input::{Nothing, Query};
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::problem::Problem;
+use crate::server::input::{Nothing, Query};
 
 #[derive(Serialize, ToSchema)]
 pub struct Asset {

@@ -10,12 +10,12 @@ use tributary_client::{
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::{Account, in_path};
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, Nothing, Query, Segment};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{JsonBody, Nothing, Query, Segment};
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -241,7 +241,7 @@ fn reply(found: Option<AccountSigners>) -> Json<CustomerSigners> {
     Json(CustomerSigners { version: Some(version), signers: Some(keys(signers)), reset })
 }
 
-pub(super) fn checked(
+pub(crate) fn checked(
     given: &[SignerSignature],
     field: &str,
 ) -> Result<Vec<KeySignature>, Problem> {

@@ -16,17 +16,19 @@ use super::holds::OfCustomer;
 use super::payments::{Headers, reference};
 use super::refunds::{lookup_problem, optional_customer};
 use super::signers::PaymentSignatures;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
-use crate::money::{Annotation, SplitRefund, SplitRefundStatus};
-use crate::parties::AccountType;
-use crate::payment::Payment;
-use crate::policies::{Fee, PaidFees};
+use crate::accounts::parties::AccountType;
+use crate::features::compliance::policies::{Fee, PaidFees};
+use crate::payments::money::{Annotation, SplitRefund, SplitRefundStatus};
+use crate::payments::payment::Payment;
+use crate::payments::submit::{Identity, Submission};
 use crate::problem::Problem;
-use crate::submit::{Identity, Submission};
+use crate::problem::catalogue::Code;
+use crate::server::input::{
+    JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text,
+};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -11,12 +11,12 @@ use tributary_reports::statement::{self, StatementFile, WriteError};
 use tributary_reports::times::{DayOrTime, Zone};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::{Account, in_path, no_such_account};
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{Parsed, Query, Segment};
+use crate::problem::catalogue::Code;
 use crate::problem::{Problem, unanswered};
+use crate::server::input::{Parsed, Query, Segment};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -12,19 +12,19 @@ use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
-use super::exchanges::amount_refunded;
 use super::holds::with_state;
 use super::refunds::lookup_problem;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::index::{self, IndexCoverage};
-use crate::input::{Nothing, Parsed, Query, Segment};
-use crate::parties::{AccountType, Kind, Party, Side};
-use crate::payment::{Payment, may_be_void};
-use crate::policies::PaymentPolicies;
+use crate::accounts::parties::{AccountType, Kind, Party, Side};
+use crate::features::compliance::policies::PaymentPolicies;
+use crate::features::exchange::routes::exchanges::amount_refunded;
+use crate::payments::index::{self, IndexCoverage};
+use crate::payments::payment::{Payment, may_be_void};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{Nothing, Parsed, Query, Segment};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -165,7 +165,7 @@ pub async fn list_refunds(
     Ok(Json(RefundList { data, is_cut: related.is_cut, index: coverage.into() }))
 }
 
-pub(super) async fn find(
+pub(crate) async fn find(
     caller: &Caller,
     id: PaymentId,
     payer: Option<AccountId>,

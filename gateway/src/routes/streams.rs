@@ -15,15 +15,15 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tributary_client::{AskError, EventFilter};
 
 use super::events::EventQuery;
-use crate::caller::Caller;
-use crate::clearing;
-use crate::clearing::cursor::JournalCursor;
-use crate::event::Selection;
-use crate::feed::{Cursor, Feed, Message, News};
+use crate::access::caller::Caller;
+use crate::events::event::Selection;
+use crate::events::feed::{Cursor, Feed, Message, News};
+use crate::events::stream_start::{StreamStart, before_new_payments};
+use crate::features::clearing;
+use crate::features::clearing::cursor::JournalCursor;
 use crate::limits::{HEARTBEAT_INTERVAL, RECONNECT_DELAY, STREAM_OPEN_TIME_MAX};
 use crate::problem::Problem;
-use crate::room::Place;
-use crate::stream_start::{StreamStart, before_new_payments};
+use crate::server::room::Place;
 
 /// Half of the time for opening is left to check the request.
 const NOW_TIME_MAX: Duration = Duration::from_millis(STREAM_OPEN_TIME_MAX.as_secs() * 1_000 / 2);

@@ -4,18 +4,18 @@ use std::fmt;
 
 use tributary_client::{EventFilter, TimeMs};
 
-use super::clearing;
 use super::events::{self, Start};
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::clearing::cursor::JournalCursor;
-use crate::compliance::alerts::AlertCursor;
-use crate::event_types::EventTypes;
-use crate::feed::Cursor;
-use crate::input::Parsed;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
+use crate::events::event_types::EventTypes;
+use crate::events::feed::Cursor;
+use crate::events::stream_start::StreamStart;
+use crate::features::clearing::cursor::JournalCursor;
+use crate::features::clearing::routes;
+use crate::features::compliance::alerts::AlertCursor;
 use crate::problem::Problem;
-use crate::stream_start::StreamStart;
+use crate::problem::catalogue::Code;
+use crate::server::input::Parsed;
 use crate::webhooks::model::{Progress, Source};
 
 /// `None` is now.
@@ -38,9 +38,9 @@ impl WebhookStart {
             (Source::Payments, Some(Cursor::Payments(it))) => {
                 events::start(Some(&Parsed(it)), from).map(Self::Payments)
             }
-            (Source::Clearing, None) => clearing::events::start(None, from).map(Self::Clearing),
+            (Source::Clearing, None) => routes::events::start(None, from).map(Self::Clearing),
             (Source::Clearing, Some(Cursor::Clearing(it))) => {
-                clearing::events::start(Some(it), from).map(Self::Clearing)
+                routes::events::start(Some(it), from).map(Self::Clearing)
             }
             (Source::Alerts, None) => Ok(Self::AlertsFrom(from.and_then(|it| it.0.0))),
             (Source::Alerts, Some(Cursor::Alerts(_))) if from.is_some() => {
@@ -73,7 +73,8 @@ impl WebhookStart {
                 cursor.to_string()
             }
             Self::Clearing(Some(start)) => {
-                let empty = Box::pin(crate::clearing::events::page(&client, start, 0)).await?;
+                let empty =
+                    Box::pin(crate::features::clearing::events::page(&client, start, 0)).await?;
                 empty.unless_restored()?.next.to_string()
             }
             Self::Clearing(None) => JournalCursor::now(&client).await?.to_string(),

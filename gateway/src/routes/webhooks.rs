@@ -19,13 +19,13 @@ use utoipa_axum::routes;
 
 use self::shown::Webhook;
 use super::lists::page_limit;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::api::Api;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{KeyHeader, Nothing, Query, Segment};
 use crate::limits::WEBHOOK_SECRET_REPEAT_MAX;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{KeyHeader, Nothing, Query, Segment};
 use crate::webhooks::model::{Delivery, KeyUse};
 use crate::webhooks::store::no_such_webhook;
 use crate::webhooks::{Webhooks, unavailable};

@@ -21,15 +21,17 @@ use super::dry_runs::{self, DryRun};
 use super::lists::{page_limit, period, with_cursor};
 use super::payments::{Headers, reference};
 use super::signers::PaymentSignatures;
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
 use crate::accounts::Account;
 use crate::api::Api;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
-use crate::money::{Annotation, WithdrawalFilter, WithdrawalId, WithdrawalState};
+use crate::payments::money::{Annotation, WithdrawalFilter, WithdrawalId, WithdrawalState};
+use crate::payments::submit::{Identity, Submission};
 use crate::problem::Problem;
-use crate::submit::{Identity, Submission};
+use crate::problem::catalogue::Code;
+use crate::server::input::{
+    JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text,
+};
 
 const ONE_ACCOUNT: &str = "give either `customer` or `merchant`";
 

@@ -15,7 +15,7 @@ use super::unread::{Unread, discard_until_closed};
 use super::{http1, http2};
 use crate::limits::{READ_TIME_MAX, WRITE_TIME_MAX};
 use crate::routes::Routes;
-use crate::tls::ALPN_HTTP2;
+use crate::server::tls::ALPN_HTTP2;
 
 /// HTTP/2 begins with this method, which is reserved for it. Every request is longer.
 const HTTP2_START: [u8; 4] = *b"PRI ";

@@ -10,9 +10,9 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::TryStreamExt as _;
 use tokio::time::timeout;
 
-use crate::catalogue::Code;
 use crate::limits::{HTTP10_DOWNLOAD_BYTES_MAX, WAIT_MAX};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
 
 pub async fn with_length(reply: Response) -> Response {
     // A stream of events is never complete: its reader reconnects with the last event's id.

@@ -26,14 +26,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::writes::JoinedWrites;
 use super::connection::Socket;
-use crate::caller::{declared_length, room_for_head};
+use crate::access::caller::{declared_length, room_for_head};
 use crate::limits::{
     HEAD_BYTES_MAX, HTTP2_CLOSE_TIME_MAX, HTTP2_CONNECTION_WINDOW_BYTES, HTTP2_RESET_INTERVAL,
     HTTP2_RESETS_MAX, HTTP2_SEND_BYTES_MAX, HTTP2_STREAM_ERRORS_MAX, HTTP2_STREAM_WINDOW_BYTES,
     HTTP2_STREAMS_MAX, HTTP2_STREAMS_MIN, READ_TIME_MAX, REQUEST_BYTES_MIN,
 };
-use crate::room::Place;
 use crate::routes::{Routes, is_payment};
+use crate::server::room::Place;
 
 /// Why a request did not get its whole reply.
 #[derive(Debug, Clone, Copy)]

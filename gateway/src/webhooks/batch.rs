@@ -3,7 +3,7 @@
 use tributary_client::wall_clock;
 use tributary_reports::times::iso;
 
-use crate::feed::Message;
+use crate::events::feed::Message;
 
 pub const BATCH_EVENTS_MAX: u16 = 1_000;
 /// Of a batch's events. With the rest it stays below 1 MiB, which many servers take by default.

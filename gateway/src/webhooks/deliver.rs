@@ -16,8 +16,8 @@ use super::claim::Claim;
 use super::model::{Definition, Delivery, Progress};
 use super::{ERROR_PAUSE, Webhooks, blocking, messages};
 use crate::api::Api;
-use crate::feed::{Cursor, Feed, News};
-use crate::feed_cursor::FeedCursor;
+use crate::events::feed::{Cursor, Feed, News};
+use crate::events::feed_cursor::FeedCursor;
 use crate::limits::{WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL};
 
 /// A cursor that has passed only other events is saved this often.

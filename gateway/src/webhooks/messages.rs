@@ -15,8 +15,8 @@ use super::model::{Definition, Delivery, Progress};
 use super::sender::Sender;
 use super::{Webhooks, blocking};
 use crate::api::Api;
+use crate::features::messages::MessageEvent;
 use crate::limits::WEBHOOK_LOOK_INTERVAL;
-use crate::messages::MessageEvent;
 
 /// Requests to one webhook that are under way.
 const AT_ONCE_MAX: usize = 32;

@@ -5,13 +5,13 @@ use tributary_types::AccountClass;
 use super::batch::Payload;
 use super::model::{Definition, Source};
 use crate::api::Api;
-use crate::catalogue::Code;
-use crate::compliance::alerts;
-use crate::event_types::EventTypes;
-use crate::feed::{Cursor, Feed, Message, News};
+use crate::events::event_types::EventTypes;
+use crate::events::feed::{Cursor, Feed, Message, News};
+use crate::events::restore::RestoreNotice;
+use crate::features::compliance::alerts;
 use crate::limits::STREAM_PAGE_EVENTS;
 use crate::problem::Problem;
-use crate::restore::RestoreNotice;
+use crate::problem::catalogue::Code;
 
 const CLEARING_TYPES: [&str; 6] = [
     "window.closed",

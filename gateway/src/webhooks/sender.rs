@@ -22,8 +22,8 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, Body, Error, Timeout};
 
 use super::addresses::is_allowed;
-use crate::headers::retry_after;
 use crate::limits::{WEBHOOK_REPLY_BYTES_MAX, WEBHOOK_TIME_MAX};
+use crate::server::headers::retry_after;
 
 const SECRET_PREFIX: &str = "whsec_";
 const NOT_ALLOWED: &str = "the address is not allowed: use HTTPS and a public address, or ask the \

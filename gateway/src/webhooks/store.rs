@@ -10,8 +10,8 @@ use tributary_database::webhooks::WebhookChange;
 use super::directory::{Directory, if_found};
 use super::model::{Delivery, Stored, is_id};
 use super::{blocking, unavailable};
-use crate::catalogue::Code;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
 
 #[derive(Clone)]
 pub enum Store {

@@ -11,12 +11,13 @@ use tributary_gateway::api_keys::Scope;
 use tributary_gateway::{Account, onboarding};
 use tributary_reports::{Blocked, PresentPayment};
 
+use crate::features::compliance::policies;
 use crate::frame::{self, Live, Page, Part};
 use crate::merchant::status;
-use crate::orders::{list, summary};
+use crate::payments::{list, summary};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit};
-use crate::{cell, customers, download, policies};
+use crate::{cell, customers, download};
 
 const PAGE_ROWS: usize = 30;
 

@@ -5,8 +5,8 @@ use tributary_client::{ChainId, HistoryEntry, OutcomeCode, Status};
 use tributary_reports::{PaymentWords, PresentPayment};
 
 use crate::cell::{self, Cell, Tone};
-use crate::orders::Order;
-use crate::orders::list::shown_amount;
+use crate::payments::Order;
+use crate::payments::list::shown_amount;
 use crate::table::Table;
 use crate::visit::{Outcome, Visit};
 

@@ -12,12 +12,14 @@ use tributary_client::{
 use tributary_reports::texts::shown_reference;
 
 use super::timeline::{self, Story};
-use super::{hold, records, show};
+use super::{hold, show};
 use crate::cell::{self, Tone};
+use crate::features::compliance::policies;
+use crate::features::records;
 use crate::frame::{self, Live, Page, Part};
-use crate::orders::{Order, is_seizure, summary};
+use crate::payments::{Order, is_seizure, summary};
 use crate::visit::{Failure, Outcome, Visit, capital};
-use crate::{holds, policies, withdrawals};
+use crate::{holds, withdrawals};
 
 pub async fn page(visit: Visit) -> Outcome {
     let (own, id) = (visit.caller.only_merchant()?, visit.segment::<PaymentId>("id")?);

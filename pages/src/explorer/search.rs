@@ -20,11 +20,12 @@ use tributary_gateway::limits::TEXT_CHARACTERS_MAX;
 use tributary_gateway::onboarding::list_customers;
 
 use super::list::payments;
-use super::{records, show};
+use super::show;
 use crate::cell;
-use crate::clearing::wires;
+use crate::features::clearing::wires;
+use crate::features::records;
 use crate::frame::Live;
-use crate::orders::{self, list as indexed};
+use crate::payments::{self, list as indexed};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, READ_WAIT, Visit, encoded};
 
@@ -175,7 +176,7 @@ pub async fn page(visit: Visit) -> Outcome {
             h2 { "Payments" }
             (table.or("No payment has this reference, amount, account or id."))
             @if found.is_incomplete { p.quiet { "Only the newest payments were searched" @if coverage.is_some() { " for amounts and parts of texts" } ". A merchant’s page searches all of its own." } }
-            (orders::reach("Whole references were searched", coverage))
+            (payments::reach("Whole references were searched", coverage))
         }
     };
     show(&visit, "Search", Live::Never, Some(&table), &content)
@@ -221,7 +222,7 @@ async fn other_places(visit: &Visit, text: &str) -> Vec<(String, &'static str, S
             ));
         }
     }
-    all.extend(crate::charter::proposals::find(visit, text).await);
+    all.extend(crate::features::charter::proposals::find(visit, text).await);
     all.extend(crate::operator::access::find(visit, text).await);
     all
 }

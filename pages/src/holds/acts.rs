@@ -8,7 +8,7 @@ use tributary_gateway::api_keys::Scope;
 use crate::act::{self, Act};
 use crate::cell;
 use crate::frame::Part;
-use crate::orders::refund::order;
+use crate::payments::refund::order;
 use crate::visit::{Outcome, Visit, sentence};
 
 /// What the reader has typed.

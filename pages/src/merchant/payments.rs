@@ -8,7 +8,7 @@ use super::Shop;
 use super::rows::{kinds, table};
 use crate::explorer::search::Words;
 use crate::frame::{self, Live};
-use crate::orders::{self, list as indexed};
+use crate::payments::{self, list as indexed};
 use crate::visit::{Failure, Outcome, Visit, capital};
 use crate::{cell, download, withdrawals};
 
@@ -119,7 +119,7 @@ async fn with_order_number(shop: &Shop<'_>) -> Markup {
         section.above {
             h2 { "With exactly this order number" }
             (indexed::of_index(shop.visit, &page.entries).await)
-            (orders::reach("Order numbers were searched", Some(page.coverage)))
+            (payments::reach("Order numbers were searched", Some(page.coverage)))
         }
         h2 { "Among the newest payments" }
     } }

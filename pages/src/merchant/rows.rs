@@ -7,7 +7,7 @@ use tributary_reports::PaymentWords;
 use super::Shop;
 use crate::cell::{self, Cell, Tone};
 use crate::download;
-use crate::orders::{self, Order};
+use crate::payments::{self, Order};
 use crate::table::Table;
 
 /// Deposits and transfers to the merchant, in addresses and in the column `kind` of CSV.
@@ -65,7 +65,7 @@ pub async fn table(shop: &Shop<'_>, entries: Vec<(ChainId, HistoryEntry)>) -> (T
         let row = Row::new(shop, chain, order);
         table.push(if is_file { row.in_file(shop).await } else { row.on_page(shop).await });
     }
-    (table, orders::reach("Refunds are marked", coverage.filter(|_| has_sales)))
+    (table, payments::reach("Refunds are marked", coverage.filter(|_| has_sales)))
 }
 
 /// A dealer's history has the legs with which it pays the sales of others.

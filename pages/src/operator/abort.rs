@@ -11,7 +11,7 @@ use tributary_gateway::api_keys::Scope;
 use tributary_gateway::limits::WAIT_DEFAULT;
 
 use super::screen::operation_name;
-use crate::charter;
+use crate::features::charter;
 use crate::frame::{Live, Page, Part};
 use crate::sign_in::checked_form;
 use crate::visit::{Failure, Outcome, Visit, field, sentence};

@@ -3,7 +3,7 @@
 use tributary_ledger::BooksReport;
 use tributary_types::Amount;
 
-use crate::prng::Prng;
+use crate::runtime::prng::Prng;
 
 /// Replaces, removes or inserts one character.
 pub(super) fn changed(text: &str, prng: &mut Prng) -> String {

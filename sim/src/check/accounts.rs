@@ -14,7 +14,7 @@ use super::signed_once::SignedOnce;
 use super::status::Status;
 use crate::cluster::Cluster;
 use crate::model::ids::is_kept;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug)]
 pub struct AccountChecks {

@@ -7,8 +7,8 @@ use tributary_chain::Header;
 use tributary_ledger::BlockOutcomes;
 use tributary_types::{BlockHeight, ChainId, OutcomeCode, Receipt};
 
-use crate::disk::Disk;
 use crate::model::ids::is_kept;
+use crate::node::disk::Disk;
 use crate::orders::OrderNumber;
 
 #[derive(Debug, Default)]

@@ -7,9 +7,9 @@ use tributary_replica::Replica;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::NodeError;
 
-use crate::event::{Answer, Ask, Event};
 use crate::node::Node;
-use crate::trace::Place;
+use crate::runtime::event::{Answer, Ask, Event};
+use crate::runtime::trace::Place;
 
 pub struct Progress {
     pause_us_max: u64,

@@ -23,7 +23,7 @@ pub use self::windows::last_windows;
 use self::wires::Books;
 use super::outcomes::with_terms;
 use super::{Checks, Violation};
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct ClearingChecks {

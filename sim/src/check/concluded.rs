@@ -18,10 +18,10 @@ use tributary_types::{
 
 use super::Checks;
 use super::outcomes::with_terms;
+use crate::faults::profile::Liars;
 use crate::model::ids::is_kept;
 use crate::orders::{Item, Order, OrderNumber, may_pass_later, refuses_terms};
-use crate::prng::Chance;
-use crate::profile::Liars;
+use crate::runtime::prng::Chance;
 use crate::scenario::Scenario;
 
 /// The outcomes of each content, by chain. Several contents may have the same id.

@@ -5,7 +5,7 @@
 
 use tributary_types::ChainId;
 
-use crate::disk::Disk;
+use crate::node::disk::Disk;
 
 /// The tag of a raft message among the messages between peers.
 const RAFT: u8 = 1;

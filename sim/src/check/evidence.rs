@@ -11,8 +11,8 @@ use tributary_types::{BlockHeight, ChainId, Hash};
 
 use crate::cluster::validator_key;
 use crate::context::Context;
-use crate::hosted::HostedReplica;
-use crate::liars::has_lying_validators;
+use crate::faults::liars::has_lying_validators;
+use crate::node::hosted::HostedReplica;
 
 /// A replica that lags or restarts may miss a double vote, but not at so many heights.
 const MISSED_HEIGHTS_MAX: usize = 5;

@@ -16,7 +16,7 @@ use tributary_types::{
 };
 
 use super::outcomes::with_terms;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 /// The payer, and the id of the first leg.
 type Name = (AccountId, PaymentId);

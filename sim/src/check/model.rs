@@ -15,7 +15,7 @@ use tributary_types::{AccountClass, AccountId, ChainId, Encode, OutcomeCode, Pay
 use super::Checks;
 use crate::cluster::Cluster;
 use crate::model::{Authority, Model, Rules};
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 /// From this version on, a chain keeps no key for a user of another chain.
 const FIRST_WITH_STRAYS: u64 = 8;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tributary_chain::placement::{PlaceAccount, without_slot};
 use tributary_types::{AccountId, OutcomeCode, Receipt};
 
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Names {

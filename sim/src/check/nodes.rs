@@ -8,7 +8,7 @@ use tributary_replica::{CertifiedHeader, Replica};
 use tributary_types::{BlockHeight, ChainId};
 
 use super::{Checks, SentReceipts, durability};
-use crate::disk::Disk;
+use crate::node::disk::Disk;
 
 impl Checks {
     /// A replica starts to save a state that it executed or received. Its log ends at `log_last`.

@@ -9,8 +9,8 @@ use tributary_chain::{Batch, Body, Header};
 use tributary_types::{ChainId, TimeMs};
 
 use super::{Checks, Violation};
-use crate::devices::has_devices;
-use crate::profile::Profile;
+use crate::faults::profile::Profile;
+use crate::node::devices::has_devices;
 use crate::scenario::{Attack, Scenario};
 
 /// The longest that a router waits for the proposer, and the time until validators call work late.

@@ -16,7 +16,7 @@ use tributary_types::{AccountId, AssetId, ChainId, OutcomeCode, PublicKey, SlotR
 
 use super::once_per_payer::Booking;
 use crate::cluster::Cluster;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug)]
 pub struct Places {

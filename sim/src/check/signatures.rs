@@ -16,8 +16,8 @@ use tributary_types::{BlockHeight, ChainId, Hash, Signature};
 
 use super::{Checks, Violation, Witness};
 use crate::cluster::Cluster;
-use crate::disk::Disk;
-use crate::hosted::HostedReplica;
+use crate::node::disk::Disk;
+use crate::node::hosted::HostedReplica;
 
 /// Round, kind and signer. A proposal has no kind.
 type Occasion = (u32, Option<VoteKind>, u16);

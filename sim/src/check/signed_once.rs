@@ -10,7 +10,7 @@ use tributary_types::Hash;
 
 use super::outcomes::with_terms;
 use super::places::Places;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 /// The contents that have paid. No simulated signer signs the same content twice.
 #[derive(Debug, Default)]

@@ -3,7 +3,7 @@
 
 use tributary_ledger::Ledger;
 
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::scenario::Scenario;
 
 /// Share of runs in which whole states are checked after every block.

@@ -18,7 +18,7 @@ use tributary_types::{AccountId, InstitutionId, PaymentId, Receipt, SlotRange, T
 use super::Violation;
 use super::outcomes::with_terms;
 use crate::model::Authority;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug)]
 pub struct TermsChecks {

@@ -15,7 +15,7 @@ use tributary_types::{ChainId, Hash};
 use super::outcomes::with_terms;
 use crate::cluster::{BANK, Cluster, validator_key};
 use crate::model::Authority;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug)]
 pub struct ValidatorChecks {

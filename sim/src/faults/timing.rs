@@ -2,7 +2,7 @@
 //! fault or a new plan of the liars waits for the next proposal, and comes during the votes on it.
 
 use crate::context::Context;
-use crate::event::Event;
+use crate::runtime::event::Event;
 
 /// Longest wait for a proposal.
 const WAIT_US_MAX: u64 = 3_000_000;

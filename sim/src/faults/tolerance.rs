@@ -3,8 +3,8 @@
 use tributary_types::ChainId;
 
 use crate::context::Context;
-use crate::disk::Disk;
-use crate::liars::has_lying_validators;
+use crate::faults::liars::has_lying_validators;
+use crate::node::disk::Disk;
 use crate::world::World;
 
 impl World {

@@ -7,8 +7,8 @@ use tributary_decisions::relay::delivered::DeliveryReplies;
 use tributary_types::ChainId;
 
 use crate::context::Context;
-use crate::event::{Answer, Ask, Event};
-use crate::trace::Place;
+use crate::runtime::event::{Answer, Ask, Event};
+use crate::runtime::trace::Place;
 
 pub(super) struct Watched {
     pub calls: Vec<u64>,

@@ -19,9 +19,10 @@ use super::Router;
 use super::proved::Proving;
 use crate::cluster::{PLANTED_KEY, institution_key};
 use crate::context::Context;
-use crate::event::{Answer, Ask, OrderResult};
-use crate::liars::{self, clients::Lie};
+use crate::faults::liars;
+use crate::faults::liars::clients::Lie;
 use crate::orders::OrderNumber;
+use crate::runtime::event::{Answer, Ask, OrderResult};
 
 /// How long the router waits for one replica before it tries another.
 const ATTEMPT_US: u64 = 1_200_000;

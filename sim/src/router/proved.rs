@@ -13,7 +13,7 @@ use tributary_wire::witness::Committee;
 
 use super::{Router, micros};
 use crate::context::Context;
-use crate::event::{Answer, Ask};
+use crate::runtime::event::{Answer, Ask};
 
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 

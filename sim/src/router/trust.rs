@@ -9,7 +9,7 @@ use tributary_types::ChainId;
 
 use super::Router;
 use crate::context::Context;
-use crate::event::{Answer, Ask};
+use crate::runtime::event::{Answer, Ask};
 use crate::scenario::Engine;
 
 pub(super) const TRUST_TASK: u64 = u64::MAX;

@@ -4,7 +4,7 @@ use clap::ValueEnum;
 use tributary_ledger::rules_version::RULES_MAX;
 
 use super::{Overrides, Scenario};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 
 /// Share of BFT runs with seven validators, and of switching runs that begin with three.
 const OTHER_SIZE: Chance = Chance::percent(30);

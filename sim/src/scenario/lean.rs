@@ -6,7 +6,7 @@ use std::num::NonZero;
 use tributary_types::ChainId;
 
 use super::{Overrides, Scenario};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 
 /// Share of lean runs that test the HF chain instead of the user chain.
 const TESTS_HF: Chance = Chance::percent(40);

@@ -3,8 +3,8 @@
 use std::num::NonZero;
 
 use super::{Engine, Overrides};
-use crate::prng::{Chance, Prng};
-use crate::profile::{PROFILES, Profile};
+use crate::faults::profile::{PROFILES, Profile};
+use crate::runtime::prng::{Chance, Prng};
 
 /// Raft is the default, and its runs are the cheapest.
 const ENGINES: [Engine; 4] = [Engine::Raft, Engine::Raft, Engine::Bft, Engine::Switch];

@@ -8,10 +8,10 @@ use tributary_types::{
     AccountClass, AccountId, AccountName, AssetId, ChainId, InstitutionId, SigningKey, Slot, TimeMs,
 };
 
-use crate::clock::START;
 use crate::cluster::{BANK, EURO, POUND, SHOPS, owner_key};
 use crate::context::Context;
-use crate::prng::Prng;
+use crate::runtime::clock::START;
+use crate::runtime::prng::Prng;
 
 /// Most users of one chain.
 const USERS_MAX: u64 = 30;

@@ -21,7 +21,7 @@ use super::Workload;
 use crate::cluster::{BANK, SHOPS, THIRD, governing_key};
 use crate::context::Context;
 use crate::orders::{Item, Order, OrderNumber};
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 /// Shortest time between two rounds of the members.
 const ROUND_US: u64 = 300_000;

@@ -20,7 +20,7 @@ use crate::check::clearing::schemes;
 use crate::cluster::{BANK, EURO, POUND, SHOPS, THIRD};
 use crate::context::Context;
 use crate::orders::{Order, OrderNumber};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 
 const FRANC: AssetId = AssetId::new(50);
 const TOKEN: AssetId = AssetId::new(51);

@@ -23,7 +23,7 @@ use super::{Workload, asset_of};
 use crate::cluster::{BANK, POUND, SHOPS, THIRD, owner_key};
 use crate::context::Context;
 use crate::orders::{Order, OrderNumber};
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 /// Shortest time between two rounds of orders.
 const ROUND_US: u64 = 250_000;

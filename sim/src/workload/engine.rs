@@ -14,7 +14,7 @@ use super::Workload;
 use crate::cluster::{BANK, validator_key};
 use crate::context::Context;
 use crate::orders::OrderNumber;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 const PAUSE_US_MAX: u64 = 3_000_000;
 const ANY_ENGINE: Chance = Chance::percent(10);

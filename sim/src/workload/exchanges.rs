@@ -15,7 +15,7 @@ use super::policies::in_force;
 use super::{OrderKind, Workload, asset_of, reference};
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 /// Most quotes last so long that they pay after any fault.
 const QUOTE_MS: [u64; 4] = [1_500, 20_000, 60_000, 3_000_000];

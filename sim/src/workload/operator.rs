@@ -14,7 +14,7 @@ use crate::archive::UPGRADED;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
 use crate::orders::{Order, OrderNumber};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 
 /// Latest first order for a chain, also in a long run.
 const UPGRADE_US_MAX: u64 = 40_000_000;

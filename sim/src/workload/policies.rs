@@ -28,7 +28,7 @@ use crate::archive::UPGRADED;
 use crate::cluster::{BANK, POUND, SHOPS};
 use crate::context::Context;
 use crate::orders::{Order, OrderNumber};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 
 const POLICIES: [(Option<InstitutionId>, &str); 4] =
     [(None, "limits"), (None, "scheme"), (Some(BANK), "own"), (Some(SHOPS), "own")];

@@ -12,7 +12,7 @@ use super::Workload;
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::orders::OrderNumber;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 /// Longest time between two orders.
 const PAUSE_US_MAX: u64 = 1_600_000;

@@ -17,7 +17,7 @@ use crate::archive::{Archive, ArchivedPayment};
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::orders::{Item, Order};
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 /// Longest time of the holds that end within a run.
 pub const SHORT_HOLD_MS_MAX: u64 = 4_000;

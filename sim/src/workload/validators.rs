@@ -11,7 +11,7 @@ use super::Workload;
 use crate::cluster::{BANK, SHOPS, validator_key};
 use crate::context::Context;
 use crate::orders::OrderNumber;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 
 /// Longest time between two orders.
 const PAUSE_US_MAX: u64 = 4_000_000;

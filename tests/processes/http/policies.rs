@@ -69,7 +69,7 @@ impl Api {
 
 #[test]
 fn a_policy_limits_charges_and_demands_approvals() {
-    crate::policies::wait_if_midnight_is_near();
+    crate::features::policies::wait_if_midnight_is_near();
     let (mut api, cluster) = market();
     api.get("/v1/policies").has_problem(403, "forbidden");
     assert!(!api.browser().page("accounts/ann").contains("Policies"));

@@ -19,8 +19,8 @@ const GROUPS: [(&str, &str); 8] = [
     ("Relays", "relay/"),
     ("Observers", "observer/"),
     ("Gateways", "gateway/"),
-    ("Dealers", "cli/src/dealer/"),
-    ("Backups", "crates/host/src/backup/"),
+    ("Dealers", "cli/src/features/exchange/dealer/"),
+    ("Backups", "crates/host/src/history/backup/"),
 ];
 
 const INTRODUCTION: &str = "\

@@ -39,7 +39,7 @@ A gateway reports a refusal of the ledger under the code above. The following co
 pub fn page(repository: &Repository) -> Result<String> {
     let outcomes: Vec<Outcome> = rows(repository, "crates/types/src/lib.rs", "outcome_codes")?;
     let outcomes = outcomes.into_iter().map(Outcome::cells).collect::<Result<Vec<_>>>()?;
-    let problems: Vec<Problem> = rows(repository, "gateway/src/catalogue.rs", "codes")?;
+    let problems: Vec<Problem> = rows(repository, "gateway/src/problem/catalogue.rs", "codes")?;
     let problems = problems.into_iter().map(Problem::cells).collect::<Result<Vec<_>>>()?;
     Ok(head("Outcome codes", "the tables `outcome_codes!` and `codes!`")
         + OF_LEDGER

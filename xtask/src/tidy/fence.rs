@@ -14,13 +14,13 @@ use super::purity::imports;
 use crate::repository::Repository;
 use crate::source::Source;
 
-const FOLDER: &str = "crates/replica/src/raft/";
+const FOLDER: &str = "crates/replica/src/raft";
 /// The only file that names the folder, as `crate::raft::`.
 const BORDER: &str = "crates/replica/src/engine.rs";
 /// The log's entries are stored in the format of `raft`.
-const STORED_FORMAT: &str = "crates/storage/src/log/mod.rs";
+const STORED_FORMAT: &str = "crates/storage/src/log.rs";
 
-const MALACHITE_FOLDER: &str = "crates/replica/src/bft/tendermint/";
+const MALACHITE_FOLDER: &str = "crates/replica/src/bft/tendermint";
 
 pub fn check(repository: &Repository) -> Vec<Finding> {
     let check_source = |source: &Source| match source.path.as_str() {

@@ -136,8 +136,9 @@ impl Admin<'_> {
         let result = self.operate_and_place(&mut operations).await.remove(0);
         let explain = |code| {
             let action = &operations[0].action;
-            let of_clearing = crate::clearing::reasons::explain(action, code).map(str::to_owned);
-            of_clearing.or_else(|| crate::compliance::reasons::explain(action, code))
+            let of_clearing =
+                crate::features::clearing::reasons::explain(action, code).map(str::to_owned);
+            of_clearing.or_else(|| crate::features::compliance::reasons::explain(action, code))
         };
         committed(id, result).map_err(|error| error.explained(explain))
     }

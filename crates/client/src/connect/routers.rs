@@ -17,8 +17,8 @@ use tributary_types::{InstitutionId, millis};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{RefusalCause, decode, encode, released};
 
+use crate::compat::old_router;
 use crate::connect::named_router::{NamedRouter, NamedRouterError};
-use crate::connect::old_router;
 use crate::connect::settings::ClientConfig;
 use crate::errors::{AskError, ConnectError};
 

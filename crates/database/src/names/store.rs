@@ -6,9 +6,10 @@ use tributary_types::{AccountId, AccountName, InstitutionId};
 
 use super::profile::{Change, Erasure, NewName, Origin, Profile, ProfileKey, Profiles};
 use crate::connection::Transaction;
+use crate::features::compliance::screening;
 use crate::sql::{Json, Row, Sql, sql};
 use crate::texts::pair_hash;
-use crate::{Database, Error, Result, screening};
+use crate::{Database, Error, Result};
 
 /// The names of one statement or transaction.
 pub(super) const BATCH_NAMES_MAX: usize = 1_000;

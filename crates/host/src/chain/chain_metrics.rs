@@ -9,7 +9,7 @@ use tributary_replica::{ExecutedBlock, Replica};
 use tributary_types::{BlockHeight, ChainId, OutcomeCode};
 
 use super::driver::Queues;
-use crate::measure::{as_f64, u64_as_f64};
+use crate::node::measure::{as_f64, u64_as_f64};
 
 /// Most sent messages per channel whose send times are kept.
 const SENT_MOMENTS_MAX: usize = 1_024;

@@ -29,16 +29,16 @@ use super::ledger_report::LedgerReporter;
 use super::published::{CertifiedView, Published};
 use super::signing::ChainKey;
 use super::snapshots::Snapshots;
-use crate::archive::ArchiveJob;
-use crate::archive::blocks::BlockReader;
-use crate::archive::missing::MissingBlocks;
-use crate::archive::verify::ValidatorSets;
-use crate::drain::Drain;
-use crate::log::{LogJob, SharedLog};
-use crate::network::PeerNetwork;
-use crate::sealed::SealedJobs;
+use crate::history::archive::ArchiveJob;
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::missing::MissingBlocks;
+use crate::history::archive::verify::ValidatorSets;
+use crate::node::drain::Drain;
+use crate::node::network::PeerNetwork;
+use crate::node::stop::{Stop, StopState};
 use crate::server::refusals::Refusals;
-use crate::stop::{Stop, StopState};
+use crate::storage::log::{LogJob, SharedLog};
+use crate::storage::sealed::SealedJobs;
 
 /// How long a stopping leader waits for another replica to lead.
 const RESIGN_WAIT_MS_MAX: u64 = 2_000;

@@ -13,9 +13,9 @@ use tributary_wire::peer::PeerFrame;
 
 use super::driver::{ChainDriver, End, PendingRequest};
 use super::input::{MessageRange, ReplySender};
-use crate::archive::ArchiveJob;
-use crate::archive::checkpoints::CheckpointJob;
-use crate::log::{LogJob, SLOW_SYNC, SLOW_SYNC_INLINE};
+use crate::history::archive::ArchiveJob;
+use crate::history::archive::checkpoints::CheckpointJob;
+use crate::storage::log::{LogJob, SLOW_SYNC, SLOW_SYNC_INLINE};
 
 /// Largest log write, in bytes of entries, that a chain makes itself instead of handing it to
 /// the log's thread. Also the largest input that runs inline. Anything larger takes longer than

@@ -6,7 +6,7 @@ use tributary_replica::{BftStatus, Replica};
 use tributary_types::ChainId;
 
 use super::evidence::EvidenceFile;
-use crate::measure::as_f64;
+use crate::node::measure::as_f64;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EngineReport {

@@ -20,12 +20,12 @@ use super::input::{
 };
 use super::published::{CertifiedView, Published};
 use super::shared_chain::{Input, SharedChain};
-use crate::archive::blocks::BlockReader;
-use crate::archive::marks::Marks;
-use crate::archive::missing::MissingBlocks;
-use crate::measure;
-use crate::sealed::ChainPages;
-use crate::snapshots::KeptSnapshots;
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::marks::Marks;
+use crate::history::archive::missing::MissingBlocks;
+use crate::node::measure;
+use crate::storage::sealed::ChainPages;
+use crate::storage::snapshots::KeptSnapshots;
 
 pub const OVERLOADED_RETRY_MS: u64 = 20;
 

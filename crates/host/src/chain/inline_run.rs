@@ -10,7 +10,7 @@ use super::driver::{ChainDriver, End, Outputs};
 use super::effects::{INLINE_BYTES_MAX, Progress};
 use super::input::{PeerInput, Request};
 use super::shared_chain::Input;
-use crate::stop::StopState;
+use crate::node::stop::StopState;
 
 impl ChainDriver {
     /// Whether this input may run inline: it is small, and the chain has nothing else to do

@@ -63,7 +63,7 @@ impl LedgerReporter {
                 .charter()
                 .filter(|_| ledger.kind() == ChainKind::Hf)
                 .map(|it| it.trust.hash()),
-            anchor: crate::trust::anchor_of(ledger).map(|it| it.to_string()),
+            anchor: crate::node::trust::anchor_of(ledger).map(|it| it.to_string()),
             has_charter: ledger.charter().is_some(),
             open_proposals: open.len(),
             recoveries: recoveries.collect::<BTreeSet<_>>().into_iter().collect(),

@@ -18,7 +18,7 @@ use tributary_types::{InstitutionId, Signature, millis};
 use tributary_wire::node::NodeError;
 
 use super::ledger_report::FULLEST_MAX;
-use crate::measure;
+use crate::node::measure;
 
 /// The chain's thread tells it of the state and the blocks. The server's threads ask it.
 #[derive(Debug)]

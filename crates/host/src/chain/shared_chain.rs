@@ -21,7 +21,7 @@ use crossbeam_channel::{Receiver, Select, Sender, TrySendError, bounded};
 
 use super::driver::{ChainDriver, ChainFault, End, Queues};
 use super::input::{PeerInput, Request};
-use crate::stop::StopState;
+use crate::node::stop::StopState;
 
 /// An input that may run inline.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use tributary_types::Hash;
 
 use super::driver::ChainDriver;
 use super::input::Completion;
-use crate::cluster::HostedReplica;
+use crate::node::cluster::HostedReplica;
 
 pub struct ChainKey {
     signer: Signer,

@@ -13,7 +13,7 @@ use tributary_wire::peer::PeerFrame;
 
 use super::driver::ChainDriver;
 use super::input::Completion;
-use crate::snapshots::{KeptSnapshots, fetch};
+use crate::storage::snapshots::{KeptSnapshots, fetch};
 
 /// What one chain sends and fetches.
 #[derive(Debug, Default)]

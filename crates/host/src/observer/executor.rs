@@ -21,12 +21,12 @@ use super::followed::{Followed, Head};
 use super::history::History;
 use super::state::State;
 use super::{ObserverError, Shared};
-use crate::archive::verify::ValidatorSets;
 use crate::chain::{
     CertifiedView, PendingRead, PublishedStatus, ReplySender, Request, StateRead, evaluate,
 };
-use crate::replay::ReplayError;
-use crate::stop::StopState;
+use crate::history::archive::verify::ValidatorSets;
+use crate::history::replay::ReplayError;
+use crate::node::stop::StopState;
 
 const TICK: Duration = Duration::from_millis(100);
 /// How long the proof of an account waits for a header with a state root.

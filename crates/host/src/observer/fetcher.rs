@@ -23,8 +23,8 @@ use super::history::History;
 use super::nodes::{Node, NodeReport, WRONG_KIND, majority};
 use super::window::{Fit, Tip, WINDOW_BYTES, Window};
 use super::{ObserverError, Shared};
-use crate::archive::backfill::BlockSource as _;
-use crate::stop::StopState;
+use crate::history::archive::backfill::BlockSource as _;
+use crate::node::stop::StopState;
 
 /// Between two rounds, unless blocks are left.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);

@@ -18,7 +18,7 @@ use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::witness::ReadPoint;
 
 use super::lock;
-use crate::archive::backfill::BlockSource;
+use crate::history::archive::backfill::BlockSource;
 
 /// For a question that all nodes get at once. One that hangs delays the others by this.
 const POLL_WAIT: Duration = Duration::from_secs(2);

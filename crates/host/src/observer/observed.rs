@@ -21,7 +21,7 @@ use tributary_wire::query::{Answer, Query};
 use super::followed::{Followed, Head};
 use super::history::{History, chains_of};
 use super::{Shared, lock};
-use crate::archive::block::Block;
+use crate::history::archive::block::Block;
 
 /// Its calls block, so they are not for the threads of a runtime.
 #[derive(Clone)]

@@ -20,7 +20,7 @@ use tributary_wire::query::{AnswerValue, Query};
 
 use super::nodes::{Node, WRONG_KIND, majority};
 use super::{ObserverError, Shared, at, lock, read_if_present};
-use crate::archive::backfill::BlockSource as _;
+use crate::history::archive::backfill::BlockSource as _;
 
 const FILE: &str = "epochs.json";
 const ROUND_PAUSE: Duration = Duration::from_millis(250);

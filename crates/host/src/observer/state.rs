@@ -10,7 +10,7 @@ use tributary_types::{ChainId, SigningKey};
 use tributary_wire::node::ArchivedBlock;
 
 use super::{ObserverError, lock};
-use crate::replay::{self, ReplayError, ReplayedPages};
+use crate::history::replay::{self, ReplayError, ReplayedPages};
 
 pub struct State {
     pub ledger: Ledger,

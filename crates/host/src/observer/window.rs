@@ -137,7 +137,7 @@ mod tests {
     use tributary_types::{SigningKey, TimeMs};
 
     use super::*;
-    use crate::archive::verify::samples::{chain, forgeries, keys, validators};
+    use crate::history::archive::verify::samples::{chain, forgeries, keys, validators};
 
     fn tip_at(block: &ArchivedBlock) -> Tip {
         Tip::new(Hash::ZERO, block.header.clone(), validators())

@@ -13,10 +13,10 @@ use tributary_replica::store::StorageFault;
 use tributary_types::BlockHeight;
 use tributary_wire::node::NodeError;
 
-use crate::archive::history::ReadError;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS};
-use crate::measure;
-use crate::packs::Downloads;
+use crate::history::archive::history::ReadError;
+use crate::history::packs::Downloads;
+use crate::node::measure;
 
 /// How long a read waits for a missing block to be fetched.
 pub const MISSING_WAIT_MS_MAX: u64 = 2_000;

@@ -7,9 +7,9 @@ use tributary_wire::node::{
 };
 
 use super::archive_reads::ArchiveReads;
-use crate::archive::blocks::BlockReader;
-use crate::archive::history::ReadError;
 use crate::chain::ChainHandle;
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::history::ReadError;
 
 /// Approximate size of a header and a certificate with three signatures.
 const BLOCK_OVERHEAD_BYTES: usize = 512;
@@ -61,7 +61,7 @@ fn descend(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::archive::block::samples::{committed, replica_with, stored_block};
+    use crate::history::archive::block::samples::{committed, replica_with, stored_block};
     use tributary_types::{PaymentId, TimeMs};
 
     fn heights(reader: &BlockReader, from: u64, to: u64) -> Vec<u64> {

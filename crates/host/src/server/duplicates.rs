@@ -21,10 +21,10 @@ use tributary_types::{BlockHeight, Position};
 use tributary_wire::node::{NodeError, Submitted};
 
 use super::archive_reads::{ArchiveReads, Wanted};
-use crate::archive::block::Block;
-use crate::archive::blocks::BlockReader;
-use crate::archive::history::{self, ReadError};
 use crate::chain::ChainHandle;
+use crate::history::archive::block::Block;
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::history::{self, ReadError};
 
 /// One item of a batch that its receipt calls a replay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,7 +160,7 @@ mod tests {
     use tributary_types::{Amount, ChainId, OutcomeCode, PaymentId, Receipt, TimeMs};
 
     use super::*;
-    use crate::archive::block::samples::{
+    use crate::history::archive::block::samples::{
         committed, payment, replica_with, stored_block, stored_block_of,
     };
 
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn the_same_record_with_other_terms_is_other_content() {
-        use crate::archive::block::samples::{committed, stored_block};
+        use crate::history::archive::block::samples::{committed, stored_block};
         let id = tributary_types::PaymentId::of_bits(tributary_types::TimeMs::new(1), 1);
         let mut block =
             Block::decode(&stored_block(1, 1, vec![committed(id)], vec![committed(id)])).unwrap();

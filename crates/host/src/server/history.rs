@@ -9,9 +9,9 @@ use tributary_wire::query::AnswerValue;
 
 use super::archive_reads::Wanted;
 use super::query::{Queries, wrong_reply_kind};
-use crate::archive::history::ReadError;
-use crate::archive::marks::seek::History;
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
+use crate::history::archive::history::ReadError;
+use crate::history::archive::marks::seek::History;
 
 /// Up to `limit` entries before `end`. The page ends with the first one before `since`.
 pub(super) async fn page(

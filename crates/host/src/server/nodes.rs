@@ -14,7 +14,7 @@ use tributary_wire::node::{NodeError, NodeReply, SealedRecords};
 
 use super::{Server, access, blocks, query};
 use crate::chain::ChainHandle;
-use crate::epoch::{NodeEpochs, Starting};
+use crate::node::epoch::{NodeEpochs, Starting};
 
 impl Server {
     pub(super) fn topology_after(&self, known: Option<ProofVersion>) -> NodeReply {

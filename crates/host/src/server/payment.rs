@@ -6,10 +6,10 @@ use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, PaymentFound};
 
 use super::query::{Queries, wrong_reply_kind};
-use crate::archive::blocks::BlockReader;
-use crate::archive::history::{self, ReadError};
-use crate::archive::search::Search;
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::history::{self, ReadError};
+use crate::history::archive::search::Search;
 
 /// The payment or operation and its latest outcome on this chain.
 pub async fn find(

@@ -21,11 +21,11 @@ use tributary_wire::query::{AnswerValue, Query};
 use super::archive_reads::ArchiveReads;
 use super::payment::{find, locate};
 use super::query::{Queries, newest, wrong_reply_kind};
-use crate::archive::blocks::BlockReader;
-use crate::archive::descent::{self, Certified};
-use crate::archive::history::{self, ReadError};
-use crate::archive::search::Search;
 use crate::chain::{AsOf, ChainHandle, Found, ProofCapture, StateRead};
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::descent::{self, Certified};
+use crate::history::archive::history::{self, ReadError};
+use crate::history::archive::search::Search;
 
 /// How long a proof waits for a certificate.
 pub const CERTIFICATE_WAIT_MS_MAX: u64 = 5_000;

@@ -16,11 +16,12 @@ use tributary_wire::query::{
 use self::refunds::refunded_exchange;
 use super::archive_reads::ArchiveReads;
 use super::receipts::ReceiptProofs;
-use super::{first_release, history, payment, prove, searches};
-use crate::archive::search::IdWindow;
-use crate::archive::{events, views, voids};
+use super::{history, payment, prove, searches};
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
-use crate::measure;
+use crate::compat::first_release;
+use crate::history::archive::search::IdWindow;
+use crate::history::archive::{events, views, voids};
+use crate::node::measure;
 
 /// What queries need besides the chain.
 #[derive(Debug)]

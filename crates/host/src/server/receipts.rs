@@ -20,10 +20,10 @@ use super::archive_reads::ArchiveReads;
 use super::duplicates::{DuplicateCheck, keyed_items};
 use super::prove::{self, CERTIFICATE_WAIT_MS_MAX};
 use super::query::{denied, newest};
-use crate::archive::block::Block;
-use crate::archive::descent::Certified;
-use crate::archive::history;
 use crate::chain::{AsOf, CertifiedView, ChainHandle};
+use crate::history::archive::block::Block;
+use crate::history::archive::descent::Certified;
+use crate::history::archive::history;
 
 pub const RECEIPT_THREADS: usize = 2;
 /// Receipts trees that are kept for the other batches of their blocks. A full block's has 512 KiB.

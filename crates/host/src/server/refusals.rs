@@ -2,7 +2,7 @@
 
 use tributary_transport::RefusalLog;
 
-use crate::measure;
+use crate::node::measure;
 
 #[derive(Debug, Default)]
 pub struct Refusals(RefusalLog);

@@ -15,7 +15,7 @@ use tributary_types::{AccountId, Encode as _, Hash, PublicKey};
 use tributary_wire::node::{EARLIER_BATCHES_MAX, NodeError, Submitted};
 
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, Turn};
-use crate::measure;
+use crate::node::measure;
 use crate::server::duplicates::{DuplicateCheck, keyed_items};
 use crate::signatures::SignaturePool;
 

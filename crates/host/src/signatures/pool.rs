@@ -8,7 +8,7 @@ use tributary_types::verify::JOINED_SIGNATURES_MAX;
 use tributary_types::{Hash, PublicKey, SignatureCheck, verify_all};
 
 use super::cache::SignatureCache;
-use crate::measure::SignatureMetrics;
+use crate::node::measure::SignatureMetrics;
 
 /// Fewest signatures that one thread verifies at a time. The calling thread verifies this many or
 /// fewer itself: waking another one takes longer.

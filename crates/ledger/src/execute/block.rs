@@ -6,7 +6,7 @@ use tributary_chain::ClockReport;
 use tributary_chain::set_rules::SetRules;
 use tributary_types::{AccountId, BlockHeight, PaymentRecord, Position, Receipt, TimeMs};
 
-use crate::compliance::Update;
+use crate::features::compliance::Update;
 use crate::outcome::BlockOutcomes;
 use crate::resharding::NewQuestions;
 

@@ -3,7 +3,7 @@
 //! Every way to move or reserve money passes `Core::check_parties`: payments, holds, captures, each
 //! leg of a split, a refund when it arrives and again when it has waited, and a transfer on both
 //! its chains. A rule about who may pay whom therefore belongs here and nowhere else. Policies read
-//! amounts and balances too, and have [a check of their own](crate::compliance).
+//! amounts and balances too, and have [a check of their own](crate::features::compliance).
 
 use tributary_chain::AccountStatus;
 use tributary_chain::charter::Charter;

@@ -16,10 +16,10 @@ use std::slice::from_ref;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, Position, Receipt, TimeMs};
 
-use crate::compliance::{PolicyInput, PolicyWrites, sum_of};
 use crate::execute::block::Block;
 use crate::execute::party::PartyRow as _;
 use crate::execute::payment::{PaymentContext, RowHints};
+use crate::features::compliance::{PolicyInput, PolicyWrites, sum_of};
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::id_window::Fingerprint;

@@ -15,9 +15,9 @@
 use tributary_types::{BlockHeight, ChainId, SlotRange, TimeMs, canonical};
 
 use super::ShapeMessage;
-use super::message::HandOver;
 use super::slot_rows::{SlotRow, send_rows};
 use crate::limits::{GROUP_ROWS_MAX, HOLDS_OF_CHAIN_MAX};
+use crate::notices::HandOver;
 use crate::sealed::{Log, LogId, PAGE_RECORDS_MAX, Read, Record};
 use crate::shape::{Group, Obstacle};
 use crate::state::Core;

@@ -11,11 +11,11 @@ use tributary_types::{Slot, SlotRange, TimeMs};
 
 use super::ShapeMessage;
 use super::copy::{Giving, ROWS_PER_BLOCK};
-use super::message::HandOver;
 use super::slot_rows::{MovingTable, ROWS_PER_MESSAGE, SlotRow, send_rows};
-use crate::compliance::{ExecutedOrder, ProfileRow};
 use crate::execute::block::Block;
+use crate::features::compliance::{ExecutedOrder, ProfileRow};
 use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX};
+use crate::notices::HandOver;
 use crate::sealed::{Log, PAGE_RECORDS_MAX};
 use crate::shape::{Group, Obstacle};
 use crate::signers::AccountSigners;

@@ -3,9 +3,9 @@
 
 use tributary_types::{ChainId, SlotRange, TimeMs};
 
-use super::message::HandOver;
 use super::{ShapeMessage, SlotRow};
 use crate::limits::FORMER_OWNERS_MAX;
+use crate::notices::HandOver;
 use crate::refusal::RuleBroken;
 use crate::shape::{Group, Obstacle};
 use crate::state::Core;

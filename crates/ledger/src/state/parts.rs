@@ -18,9 +18,9 @@ pub(crate) use self::singles::Optional;
 
 use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
-use crate::clearing::{ClearingHouse, Tallies};
 use crate::collections::unsaved::Prepared;
-use crate::compliance::{Compliance, ExecutedOrder, ProfileRow};
+use crate::features::clearing::{ClearingHouse, Tallies};
+use crate::features::compliance::{Compliance, ExecutedOrder, ProfileRow};
 use crate::hf::HfChain;
 use crate::ledger::{ChainState, Ledger};
 use crate::resharding::OnMove::{self, Stays};

@@ -18,10 +18,10 @@ use tributary_types::{
 use super::splits::legs_of;
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
-use crate::compliance::sum_of;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::execute::permit::{Legs, Permit, Plan, Token};
+use crate::features::compliance::sum_of;
 use crate::ledger::Ledger;
 use crate::limits::{HOLDS_MAX, HOLDS_OF_CHAIN_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
 use crate::refusal::Refusal;

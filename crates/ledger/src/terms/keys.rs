@@ -40,8 +40,8 @@ pub struct KeyScope {
 /// A key with the latest outcome of the payment that used it first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptKey {
-    pub(super) tag: u128,
-    pub(super) content: u128,
+    pub(crate) tag: u128,
+    pub(crate) content: u128,
     pub institution: InstitutionId,
     pub id: PaymentId,
     pub code: OutcomeCode,
@@ -174,7 +174,7 @@ impl Core {
         self.terms.sealed.search(in_table, self.logs_with_keys(institution), tag, time)
     }
 
-    pub(super) fn find_key(
+    pub(crate) fn find_key(
         &self,
         tag: u128,
         institution: InstitutionId,
@@ -188,7 +188,7 @@ impl Core {
         self.add_reads_of_tag(scope.tag(true), scope.institution, reads);
     }
 
-    pub(super) fn add_reads_of_tag(
+    pub(crate) fn add_reads_of_tag(
         &self,
         tag: u128,
         institution: InstitutionId,
@@ -211,7 +211,7 @@ impl Core {
     }
 
     /// An issuer's key from before version 7 of the rules keeps its tag.
-    pub(super) fn tag_of(&self, scope: &KeyScope) -> u128 {
+    pub(crate) fn tag_of(&self, scope: &KeyScope) -> u128 {
         let is_old = scope.debit.class() == AccountClass::Issuer
             && self.terms.keys.get(scope.tag(false)).is_some();
         scope.tag(self.rules.version.has_shape && !is_old)
@@ -304,7 +304,7 @@ impl Core {
         Ok(())
     }
 
-    pub(super) fn has_room_for_key(&self, key: &KeptKey, limit: u64) -> bool {
+    pub(crate) fn has_room_for_key(&self, key: &KeptKey, limit: u64) -> bool {
         let (table, institution) = (&self.terms.keys, key.institution);
         if !self.rules.version.has_sealed_pages {
             return table.has_room(institution, limit);

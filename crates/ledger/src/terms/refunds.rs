@@ -165,7 +165,7 @@ const fn refunded_kind(refund: &Payment) -> PaymentKind {
 impl Core {
     /// Returns the sum that the chain must keep after this refund. `original` is the proved payment, with the time of
     /// its block, if it can be refunded at all.
-    pub(super) fn check_refund(
+    pub(crate) fn check_refund(
         &self,
         refund: &Payment,
         original: Option<(Payment, TimeMs)>,
@@ -202,7 +202,7 @@ impl Core {
         Ok(RefundedPayment { id, payer, merchant, refunded, paid })
     }
 
-    pub(super) fn keep_refunded(&mut self, sum: RefundedPayment) {
+    pub(crate) fn keep_refunded(&mut self, sum: RefundedPayment) {
         match self.terms.refunded.get_mut(sum.key()) {
             Some(entry) => entry.refunded = sum.refunded,
             None => self.terms.refunded.insert(sum),

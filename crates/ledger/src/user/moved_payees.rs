@@ -8,9 +8,9 @@ use tributary_types::payment::Payment;
 use tributary_types::{ChainId, OutcomeCode, Position};
 
 use super::UserChain;
-use super::exchanges::LastLeg;
 use crate::execute::block::Block;
 use crate::execute::payment::moved;
+use crate::features::exchange::remote::LastLeg;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::resharding::TransferMoved;
 use crate::state::Core;

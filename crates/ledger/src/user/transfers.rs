@@ -20,6 +20,7 @@ use crate::execute::block::Block;
 use crate::execute::movement::{Movement, UserMovement, check_user_slot};
 use crate::execute::payment::moved;
 use crate::execute::permit::{Permit, Plan};
+use crate::features::exchange::remote::LastLeg;
 use crate::limits::UNANSWERED_MAX;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::resharding::{ExchangeLeg, ShapeMessage, TransferMoved};
@@ -27,7 +28,6 @@ use crate::state::Core;
 use crate::state::parts::{InvalidPage, Pages, Part};
 use crate::state::roots::Root;
 use crate::user::UserChain;
-use crate::user::exchanges::LastLeg;
 
 const NOT_THE_OLDEST: RuleBroken = RuleBroken("reply to a transfer that is not the oldest");
 
@@ -121,7 +121,7 @@ impl Transfers {
         self.dirty.insert(peer);
     }
 
-    pub(super) fn pop(&mut self, peer: ChainId) {
+    pub(crate) fn pop(&mut self, peer: ChainId) {
         let popped = self.queues.get_mut(&peer).and_then(Queue::pop);
         if let Some(InTransit { payment }) = popped {
             if let Some((count, sum)) = self.payers.get_mut(&payment.debit) {
@@ -304,7 +304,7 @@ impl UserChain {
 
     /// Credits the payee as the next late outcome. Returns the position of the previous entry in its history.
     /// The last leg of an exchange comes with the exchange's payer.
-    pub(super) fn credit_transfer(
+    pub(crate) fn credit_transfer(
         &mut self,
         core: &mut Core,
         block: &mut Block,
@@ -320,7 +320,7 @@ impl UserChain {
 
     /// Returns a refused payment's money to the payer, as the next late outcome. Returns the
     /// position of the previous entry in the payer's history.
-    pub(super) fn return_money(
+    pub(crate) fn return_money(
         &mut self,
         core: &mut Core,
         block: &mut Block,
@@ -339,7 +339,7 @@ impl Core {
     ///
     /// # Errors
     /// [`RuleBroken`] if no reply fits the outbox.
-    pub(super) fn redirect_transfer(
+    pub(crate) fn redirect_transfer(
         &mut self,
         source: ChainId,
         payment: &Payment,

@@ -6,7 +6,7 @@ use tributary_client::{
     PaymentKind,
 };
 
-use crate::clearing::headroom_of;
+use crate::features::clearing::headroom_of;
 
 /// Checks the payer and then each payee by the ledger's own rules.
 pub async fn refusal_of_accounts(

@@ -10,7 +10,7 @@ use tributary_service::status::ReplicaReport;
 
 use super::ask_router::RouterAnswers;
 use super::view::ReplicaView;
-use crate::validators::faults_borne;
+use crate::status::validators::faults_borne;
 
 #[derive(Debug, Default, Serialize)]
 pub struct EngineView {

@@ -5,7 +5,7 @@ use tributary_client::TimeMs;
 use tributary_service::status::Disk;
 
 use super::view::ProcessView;
-use crate::times::iso;
+use crate::show::times::iso;
 
 /// Most characters of a text that another process has sent.
 const TEXT_CHARS_MAX: usize = 1_000;

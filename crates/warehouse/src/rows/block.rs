@@ -13,12 +13,12 @@ use tributary_types::payment::Payment;
 use tributary_types::{BlockHeight, ChainId, Encode as _, Hash, PaymentRecord, TimeMs};
 
 use super::deliveries::{Delivered, Messages, Received};
-use super::exchanges::exchange_ends;
 use super::movements::Effect;
 use super::operations::OperationOutcome;
 use super::outcomes::{Outcome, Stage};
 use super::place::Place;
 use crate::batch::{Cell, Row, Sink};
+use crate::features::exchange::exchange_ends;
 use crate::table::Table;
 use crate::text;
 

@@ -7,10 +7,10 @@ use tributary_types::{
     PaymentKind, PaymentRecord, Position, Receipt,
 };
 
-use super::exchanges::{LegPlace, is_returned};
 use super::movements::{self, Effect};
 use super::place::Place;
 use crate::batch::{Cell, Row, Sink};
+use crate::features::exchange::{LegPlace, is_returned};
 use crate::table::Table;
 use crate::text;
 

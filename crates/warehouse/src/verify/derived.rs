@@ -6,10 +6,10 @@ use tributary_ledger::proof::ClearingProof;
 
 use super::cursor::{Comparison, Cursor, Files};
 use crate::error::{Result, damaged};
+use crate::features::clearing;
 use crate::format::read::FileReader;
 use crate::manifest::entry::Scope;
 use crate::rows::balances::{Balances, DayTotals};
-use crate::rows::windows;
 use crate::table::Table;
 use crate::trust::Trust;
 
@@ -45,15 +45,16 @@ pub(super) fn check_windows(files: &Files<'_>, trust: &Trust) -> Result<()> {
         serde_json::from_slice::<ClearingProof>(row.get("proof").text()?.as_bytes()).ok()
     })? {
         let wrong = |problem| damaged(cursor.place(), format!("the proof of a window: {problem}"));
-        let key = windows::check(&proof, trust, is_whole).map_err(wrong)?;
+        let key = clearing::check(&proof, trust, is_whole).map_err(wrong)?;
         if !seen.insert(key) {
             return Err(wrong("its window comes twice".to_owned()));
         }
         let mut is_first = true;
-        let own = cursor
-            .take_while(|row| std::mem::take(&mut is_first) || windows::key_of(row) == Some(key))?;
+        let own = cursor.take_while(|row| {
+            std::mem::take(&mut is_first) || clearing::key_of(row) == Some(key)
+        })?;
         let mut rows = Comparison::new([own]);
-        windows::render(&proof, &mut rows);
+        clearing::render(&proof, &mut rows);
         rows.finish()?;
     }
     let mut earlier = seen.iter().map(|(asset, number)| (*asset, number.saturating_sub(1)));

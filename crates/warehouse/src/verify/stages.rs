@@ -12,8 +12,8 @@ use tributary_types::{ChainId, Encode as _, OutcomeCode, PaymentId, PaymentKind,
 
 use super::report::Report;
 use crate::error::{Result, damaged};
+use crate::features::exchange::is_returned;
 use crate::rows::block::BlockRows;
-use crate::rows::exchanges::is_returned;
 use crate::rows::outcomes::{Outcome, Stage};
 use crate::rows::place::Place;
 

@@ -7,15 +7,15 @@ use utoipa::ToSchema;
 
 use super::shown::Webhook;
 use super::{OptionalKey, key_reused, key_use, webhooks};
-use crate::api_keys::Scope;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::feed::Cursor;
-use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment};
+use crate::access::api_keys::Scope;
+use crate::access::caller::Caller;
+use crate::events::feed::Cursor;
 use crate::limits::REPLAY_KEYS_MAX;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
 use crate::routes::events::Start;
 use crate::routes::webhook_start::WebhookStart;
+use crate::server::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment};
 use crate::webhooks::store::Change;
 
 /// Give one of the two.

@@ -9,11 +9,11 @@ use tributary_client::wall_clock;
 use tributary_reports::times::iso;
 
 use super::webhooks;
-use crate::caller::Caller;
-use crate::catalogue::Code;
-use crate::feed::Message;
-use crate::input::{Nothing, OptionalBody, Query, Segment};
+use crate::access::caller::Caller;
+use crate::events::feed::Message;
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
+use crate::server::input::{Nothing, OptionalBody, Query, Segment};
 use crate::webhooks::attempt::attempt;
 use crate::webhooks::batch::Payload;
 use crate::webhooks::model::{Delivery, Progress, Stored};

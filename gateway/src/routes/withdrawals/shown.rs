@@ -7,9 +7,9 @@ use tributary_database::texts::{Description, Metadata};
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
 
-use crate::caller::Caller;
-use crate::money;
-use crate::parties::AccountType;
+use crate::access::caller::Caller;
+use crate::accounts::parties::AccountType;
+use crate::payments::money;
 use crate::problem::Problem;
 
 #[derive(Serialize, ToSchema)]

@@ -13,7 +13,7 @@ use h2::server::SendResponse;
 use hyper::body::{Frame, SizeHint};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::caller::declared_length;
+use crate::access::caller::declared_length;
 use crate::limits::{
     DISCARD_BYTES_MAX, DISCARD_SILENCE_MAX, DISCARD_TIME_MAX, HTTP2_SMALL_BODY_TIME_MAX,
     REQUEST_BYTES_MIN,

@@ -10,7 +10,7 @@ use tributary_types::{AssetId, ChainId, InstitutionId, TimeMs};
 
 use super::{ClearingChecks, schemes};
 use crate::context::Context;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 /// It is longer than every settlement interval.
 const SILENCE_MS: u64 = 2_500;

@@ -9,7 +9,7 @@ use tributary_ledger::{Balance, Ledger};
 use tributary_types::payment::Payment;
 use tributary_types::{AssetId, BlockHeight, ChainId, InstitutionId, PaymentKind};
 
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 /// One asset, by the outcomes.
 #[derive(Debug, Default)]

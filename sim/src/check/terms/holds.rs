@@ -11,7 +11,7 @@ use tributary_types::{AccountId, InstitutionId, OutcomeCode, PaymentId, SlotRang
 
 use super::Outcome;
 use crate::model::Authority;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Holds(BTreeMap<(AccountId, PaymentId), OpenHold>);

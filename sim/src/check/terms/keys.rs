@@ -11,7 +11,7 @@ use tributary_types::{
 
 use super::Outcome;
 use crate::model::ids::is_kept;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 /// Institution, payer, the account that determines the chain, and key.
 type Scope = (Option<InstitutionId>, AccountId, AccountId, u128);

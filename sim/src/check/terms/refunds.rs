@@ -8,7 +8,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind, SlotRange};
 
 use super::Outcome;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Refunds {

@@ -10,7 +10,7 @@ use tributary_types::BlockHeight;
 use crate::check::outcomes::with_terms;
 use crate::cluster::BANK;
 use crate::model::Authority;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 const FIRST_WITH_TERMS: u64 = 6;
 const FIRST_WITH_ALIASES: u64 = 8;

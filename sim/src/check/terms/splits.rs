@@ -8,7 +8,7 @@ use tributary_ledger::Ledger;
 use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind};
 
 use super::Outcome;
-use crate::tally::Tally;
+use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Splits {

@@ -14,7 +14,7 @@ use tributary_ledger::rules_version::RULES_WITH_CHARTERS;
 use crate::archive::UPGRADED;
 use crate::cluster::{BANK, PLANTED_KEY, SHOPS, THIRD, institution_key};
 use crate::context::Context;
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::workload::Workload;
 
 /// Share of runs with growth in which the adoption is late.

@@ -7,7 +7,7 @@ use tributary_chain::membership::Departure;
 use super::Draft;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::workload::Workload;
 
 /// Share of runs with these changes. Each one ends all other proposals.

@@ -12,7 +12,7 @@ use crate::check::clearing::last_windows;
 use crate::cluster::{BANK, SHOPS, THIRD};
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 use crate::workload::Workload;
 
 /// A member with fewer pence of headroom may bring more cover.

@@ -18,7 +18,7 @@ use super::{DEBTOR, FRANC, TOKEN};
 use crate::cluster::{BANK, POUND, SHOPS, THIRD};
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 use crate::workload::customers::ledger_of;
 use crate::workload::terms::LONG_HOLD_MS;
 use crate::workload::{SHORT_HOLD_MS_MAX, Workload};

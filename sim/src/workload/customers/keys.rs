@@ -15,7 +15,7 @@ use crate::archive::UPGRADED;
 use crate::cluster::strangers_key;
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 use crate::workload::Workload;
 
 const DELAY_MS_MAX: u64 = 1_500;

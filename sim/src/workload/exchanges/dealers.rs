@@ -20,7 +20,7 @@ use crate::archive::UPGRADED;
 use crate::cluster::{BANK, EURO, KRONE, POUND, SHOPS, YEN, dealer_key, other_institution};
 use crate::context::Context;
 use crate::orders::{Order, OrderNumber};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::workload::Workload;
 use crate::workload::charter::preparations;
 use crate::workload::customers::ledger_of;

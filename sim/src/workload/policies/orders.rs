@@ -17,7 +17,7 @@ use crate::archive::UPGRADED;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::workload::customers::ledger_of;
 use crate::workload::{Workload, asset_of};
 

@@ -10,7 +10,7 @@ use super::in_force;
 use crate::cluster::{BANK, other_institution};
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 use crate::workload::customers::ledger_of;
 use crate::workload::{OrderKind, Workload, asset_of};
 

@@ -8,7 +8,7 @@ use tributary_types::{Amount, AssetId, InstitutionId, PaymentKind};
 
 use super::name;
 use crate::cluster::{BANK, EURO, POUND, SHOPS};
-use crate::prng::{Chance, Prng};
+use crate::runtime::prng::{Chance, Prng};
 use crate::workload::{Workload, asset_of, every_merchant};
 
 /// A rule has one further condition.

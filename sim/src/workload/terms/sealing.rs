@@ -8,7 +8,7 @@ use tributary_types::{Amount, PaymentKind};
 use super::parts;
 use crate::context::Context;
 use crate::orders::Order;
-use crate::prng::Chance;
+use crate::runtime::prng::Chance;
 use crate::workload::{OrderKind, Workload};
 
 const DAY_MS: u64 = 86_400_000;

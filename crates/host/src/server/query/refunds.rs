@@ -8,10 +8,10 @@ use tributary_wire::node::NodeError;
 use tributary_wire::query::AnswerValue;
 
 use super::Queries;
-use crate::archive::block::Block;
-use crate::archive::history;
-use crate::archive::search::Search;
 use crate::chain::{AsOf, ChainHandle};
+use crate::history::archive::block::Block;
+use crate::history::archive::history;
+use crate::history::archive::search::Search;
 use crate::server::payment::locate;
 
 /// Only a reader of the refund's payer or payee gets the id.

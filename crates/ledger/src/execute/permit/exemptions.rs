@@ -6,9 +6,9 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, Position};
 
 use super::{Booking, Legs, Permit, Row, Rows, TOKEN, Token};
-use crate::compliance::sum_of;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
+use crate::features::compliance::sum_of;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::state::Core;
 use crate::terms::Hold;

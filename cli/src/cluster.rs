@@ -1,0 +1,183 @@
+//! `cluster`: creates, starts, watches and stops clusters on this machine.
+
+pub mod arguments;
+pub mod certificates;
+mod create;
+pub mod files;
+pub mod grow;
+pub mod layout;
+mod members;
+mod observer;
+pub mod ports;
+mod processes;
+pub mod status;
+mod supervisor;
+
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use nix::sys::signal::Signal;
+use tributary_client::RulesError;
+use tributary_service::Topology;
+
+use crate::connect::connect;
+use crate::directory::{LocalAction, check_local, installed};
+use crate::features::charter::adoption::adopt_locally;
+use crate::output::Format;
+use arguments::{ClusterCommand, UpArguments};
+use layout::{Layout, SUPERVISOR};
+use members::LocalMember;
+use processes::{POLL, READY_WAIT, is_supervised};
+
+const STOP_WAIT: Duration = Duration::from_secs(60);
+
+/// `required` ends the program if no directory is given.
+pub async fn run(
+    command: ClusterCommand,
+    cluster: Option<PathBuf>,
+    format: Format,
+    required: impl Fn(Option<PathBuf>) -> PathBuf,
+) -> anyhow::Result<()> {
+    let directory = |dir: Option<PathBuf>| required(dir.or(cluster.clone()).or_else(installed));
+    match command {
+        ClusterCommand::Up(it) => up(&required(it.dir.clone().or(cluster.clone())), &it).await,
+        ClusterCommand::Status { dir } => status::print(&directory(dir), format).await,
+        ClusterCommand::Down { dir } => down(&directory(dir)).await,
+        ClusterCommand::Renew { processes, dir, days } => {
+            let root = directory(dir);
+            check_local(&root, LocalAction::Renew)?;
+            certificates::renew(&root, &processes, days)
+        }
+        ClusterCommand::Supervise { dir } => supervisor::run(&dir).await,
+    }
+}
+
+/// Creates the cluster if it does not exist, starts the processes that are not running, and waits
+/// until all are ready. After an error, running processes continue.
+pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Start)?;
+    let charter = arguments.check()?;
+    let layout = Layout::new(root);
+    let exists = layout.topology().is_file();
+    if exists {
+        tracing::info!(dir = %root.display(), "exists: resuming it as it was created");
+        if !arguments.engine.is_raft() {
+            tracing::warn!("--engine changes no chain that exists: `chains engine` does that");
+        }
+    } else {
+        create::create(root, arguments)?;
+    }
+    let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
+    let layout = Layout::new(&root);
+    let pids = running(&layout)?;
+    if exists && pids.is_empty() {
+        ports::replace_taken(&layout).await?;
+    }
+    if pids.into_iter().any(processes::runs_other_program) {
+        tracing::warn!(
+            "the cluster keeps running another program: to run this one, use `cluster down` first"
+        );
+    }
+    let lacks_resolution =
+        (arguments.warehouse || arguments.alerts) && observer::add(&layout, arguments.alerts)?;
+    supervise_until_ready(&layout).await?;
+    if !exists && !arguments.old_rules {
+        upgrade_rules(&root).await.context("the cluster runs, but needs `rules upgrade`")?;
+    }
+    if let Some(requirements) = charter {
+        let topology = Topology::load(&layout.topology())?;
+        let members = LocalMember::all(&layout, &topology);
+        let directories: Vec<_> = members.iter().map(|member| member.directory(&layout)).collect();
+        let auditors =
+            topology.observers.iter().map(|it| certificates::of_observer(&layout, &it.name));
+        let adopted = adopt_locally(&directories, requirements, auditors.collect()).await;
+        adopted.context("the cluster runs, but has no charter")?;
+    }
+    if !lacks_resolution {
+        observer::wait_until_ready(&layout).await?;
+    }
+    Ok(())
+}
+
+/// A new genesis names rules that every released front-end accepts.
+async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
+    let (client, deadline) = (connect(root).await?, Instant::now() + READY_WAIT);
+    loop {
+        match client.admin().upgrade_rules().await {
+            // A router is ready before it has reached the followers.
+            Err(RulesError::Unready(_)) if Instant::now() < deadline => {
+                tokio::time::sleep(POLL).await
+            }
+            upgraded => return Ok(upgraded.map(drop)?),
+        }
+    }
+}
+
+/// Starts a supervisor if none runs, and waits until every process that payments need is ready.
+async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
+    let deadline = Instant::now() + READY_WAIT;
+    let mut started: Option<Child> = None;
+    loop {
+        if let Some(child) = &mut started {
+            if child.try_wait()?.is_some() {
+                bail!("the supervisor ended: {}", status::last_line(&layout.log(SUPERVISOR)));
+            }
+        } else if !is_supervised(layout) {
+            let mut command = Command::new(std::env::current_exe()?);
+            command.args(["cluster", "supervise", "--dir"]).arg(layout.root());
+            started = Some(processes::spawn(layout, SUPERVISOR, command)?);
+        }
+        // A node may leave the topology meanwhile.
+        let topology = Topology::load(&layout.topology())?;
+        let states = status::process_states(layout, &topology).await;
+        let waiting = states.iter().find(|it| !it.ready && topology.observer(&it.name).is_none());
+        if waiting.is_none() && (started.is_some() || is_supervised(layout)) {
+            return Ok(());
+        }
+        if Instant::now() > deadline {
+            let name = waiting.map_or(SUPERVISOR, |state| state.name.as_str());
+            let last_line = status::last_line(&layout.log(name));
+            bail!("{name} is not ready; `cluster down` stops what runs: {last_line}");
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// The pid of the supervisor. Without one, the pids of the processes that it has left.
+fn running(layout: &Layout) -> anyhow::Result<Vec<u32>> {
+    if let Some(pid) = processes::running(&layout.pid_file(SUPERVISOR), layout.root()) {
+        return Ok(vec![pid]);
+    }
+    let processes = layout::processes(&Topology::load(&layout.topology())?);
+    let names = processes.into_iter().map(|process| process.name);
+    let pids =
+        names.filter_map(|name| processes::running(&layout.pid_file(&name), &layout.config(&name)));
+    Ok(pids.collect())
+}
+
+/// Stops every process of a cluster, also without a supervisor.
+pub async fn down(root: &Path) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Stop)?;
+    let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
+    let layout = Layout::new(&root);
+    let deadline = Instant::now() + STOP_WAIT;
+    let mut signalled = Vec::new();
+    loop {
+        let pids = running(&layout)?;
+        if pids.is_empty() {
+            return Ok(());
+        }
+        for pid in pids {
+            if !signalled.contains(&pid) {
+                processes::send(pid, Signal::SIGTERM);
+                signalled.push(pid);
+            }
+        }
+        if Instant::now() > deadline {
+            bail!("{} did not stop within {STOP_WAIT:?}", root.display());
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}

@@ -1,0 +1,4 @@
+//! What exists only for programs and data of earlier releases.
+
+pub(crate) mod old_forms;
+pub(crate) mod old_names;

@@ -1,0 +1,8 @@
+//! The optional features. Each has the same folder in every crate.
+
+pub(crate) mod charter;
+pub(crate) mod clearing;
+pub(crate) mod compliance;
+pub(crate) mod exchange;
+pub(crate) mod messages;
+pub(crate) mod records;

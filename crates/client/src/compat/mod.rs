@@ -1,6 +1,0 @@
-//! What only programs that were written against a released SDK use. The documentation hides it.
-
-mod admin;
-pub(crate) mod paths;
-mod paying;
-mod renamed;

@@ -1,0 +1,196 @@
+//! Events: the outcomes of payments in the order of the blocks, for one account or one reader.
+//!
+//! Each payment has one final event in the whole cluster, and before it at most one that is pending.
+//! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
+//! caused, and the arrival of a transfer or an exchange, which the payer's chain reports.
+
+use tributary_decisions::rights::Reader;
+use tributary_ledger::is_remembered;
+use tributary_ledger::outcome::Subject;
+use tributary_types::{AccountId, BlockHeight, ExchangeStep, PaymentKind, Position};
+use tributary_wire::query::{Events, EventsFrom, HistoryEntry};
+
+use crate::history::archive::arrivals::Arrivals;
+use crate::history::archive::block::Block;
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::history::{self, ReadError};
+use crate::history::archive::search::IdWindow;
+use crate::history::packs::Downloads;
+
+/// A page ends after the block that reaches one of these, even if it has no event.
+const BLOCKS_PER_PAGE_MAX: u64 = 2_048;
+const OUTCOMES_PER_PAGE_MAX: usize = 500_000;
+
+/// Up to `limit` events of the accounts that `of` covers, in blocks up to `last`.
+pub fn page(
+    reader: &BlockReader,
+    of: Reader,
+    from: EventsFrom,
+    last: BlockHeight,
+    limit: usize,
+    window: IdWindow,
+    is_wanted: &dyn Fn() -> bool,
+) -> Result<Events, ReadError> {
+    let start_of = |height| Position::new(height, 0).expect("no chain has 2^40 blocks");
+    let first = match from {
+        EventsFrom::Position(position) => position.max(start_of(BlockHeight::new(1))),
+        EventsFrom::Time(time) => {
+            let height = reader.first_height_from(time, last)?.unwrap_or(last.next());
+            // The search passes over blocks that this replica lacks, and they can be of that time.
+            if let Some(before @ 1..) = height.get().checked_sub(1) {
+                history::block(reader, BlockHeight::new(before))?;
+            }
+            start_of(height)
+        }
+        EventsFrom::Now => start_of(last.next()),
+    };
+    if first > start_of(last.next()) {
+        return Err(ReadError::NotYet(first));
+    }
+    let mut page = Events { entries: Vec::new(), next: first, more_from: None };
+    let mut outcomes = 0;
+    while limit > 0 && page.next.height() <= last {
+        let block = history::block(reader, page.next.height())?;
+        let time = block.header.time;
+        let blocks = page.next.height().get() - first.height().get();
+        let is_late = blocks > 0 && Downloads::are_late();
+        if blocks >= BLOCKS_PER_PAGE_MAX || outcomes >= OUTCOMES_PER_PAGE_MAX || is_late {
+            return Ok(Events { more_from: Some(time), ..page });
+        }
+        let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
+        for entry in events(&block, arrivals, of, page.next.index()) {
+            if page.entries.len() == limit {
+                return Ok(Events { next: entry.position, more_from: Some(time), ..page });
+            }
+            page.entries.push(entry);
+        }
+        outcomes += block.outcome_count();
+        page.next = start_of(block.header.height.next());
+    }
+    Ok(page)
+}
+
+fn events(
+    block: &Block,
+    arrivals: Arrivals,
+    of: Reader,
+    first: u32,
+) -> impl Iterator<Item = HistoryEntry> {
+    let outcomes = (first..).map_while(|index| Some((index, block.outcome(index)?)));
+    outcomes.filter_map(move |(index, (subject, receipt))| {
+        let Subject::Payment(record) = subject else { return None };
+        let is_other =
+            matches!(of, Reader::Merchant(it) if !record.account_numbers().contains(&it.get()));
+        if is_other || receipt.replay || !is_remembered(receipt.code) {
+            return None;
+        }
+        let (payment, is_late) = (record.parse().ok()?, block.is_late(index));
+        if receipt.code.is_refused()
+            && block.submitter(index).is_some_and(|it| of.ignores(&payment, receipt.code, it))
+        {
+            return None;
+        }
+        // A payee hears of a refusal only if it has heard that the payment was pending.
+        let concerns_payee = is_late || !receipt.code.is_refused();
+        let is_arrival = is_late
+            && (payment.kind == PaymentKind::Transfer
+                && payment.debit.is_user()
+                && arrivals.contains(record)
+                || receipt.exchange_step() == Some(ExchangeStep::Arrived));
+        let is_event = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
+        let (position, time) = (block.position(index as usize)?, block.header.time);
+        (is_event && !is_arrival).then_some(HistoryEntry {
+            position,
+            time,
+            payment,
+            receipt: *receipt,
+        })
+    })
+}
+
+/// The reader that covers this one account, of whatever class.
+#[must_use]
+pub const fn only(account: AccountId) -> Reader {
+    Reader::Merchant(account)
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_types::{AccountClass, InstitutionId, OutcomeCode, PaymentId, TimeMs};
+
+    use super::*;
+    use crate::history::archive::block::samples::{
+        account, committed, pending, replica_with, stored_block,
+    };
+
+    const LAST: BlockHeight = BlockHeight::new(3);
+
+    fn page(
+        reader: &BlockReader,
+        of: Reader,
+        from: EventsFrom,
+        last: BlockHeight,
+        limit: usize,
+    ) -> Result<Events, ReadError> {
+        super::page(reader, of, from, last, limit, IdWindow { back_ms: 100, ahead_ms: 20 }, &|| {
+            true
+        })
+    }
+
+    fn reader() -> BlockReader {
+        let id = |number| PaymentId::new(TimeMs::new(1), [number; 10]);
+        let first = vec![committed(id(1)), (id(2), OutcomeCode::Expired), pending(id(3))];
+        let third = vec![(id(4), OutcomeCode::InsufficientFunds), committed(id(5))];
+        replica_with(&[
+            stored_block(1, 10, first, vec![]),
+            stored_block(2, 20, vec![], vec![]),
+            stored_block(3, 30, third, vec![(id(3), OutcomeCode::InsufficientFunds)]),
+        ])
+    }
+
+    fn all(of: Reader, mut from: EventsFrom, limit: usize) -> String {
+        let (reader, mut positions) = (reader(), Vec::new());
+        loop {
+            let page = page(&reader, of, from, LAST, limit).unwrap();
+            positions.extend(page.entries.iter().map(|entry| entry.position.to_string()));
+            from = EventsFrom::Position(page.next);
+            if page.more_from.is_none() {
+                assert_eq!(page.next.to_string(), "4/0");
+                return positions.join(" ");
+            }
+        }
+    }
+
+    #[test]
+    fn pages_of_any_size_have_each_event_of_a_reader_once() {
+        let begin = EventsFrom::Position(Position::NONE);
+        let own = Reader::Institution(InstitutionId::new(1));
+        for limit in 1..7 {
+            assert_eq!(all(own, begin, limit), "1/0 1/2 3/0 3/1 3/2");
+            let shop = only(account(AccountClass::Hf, "shop"));
+            assert_eq!(all(shop, begin, limit), "1/0 1/2 3/1 3/2");
+        }
+        assert_eq!(all(own, EventsFrom::Time(TimeMs::new(11)), 9), "3/0 3/1 3/2");
+        assert_eq!(all(own, EventsFrom::Now, 9), "");
+        let other = only(account(AccountClass::Hf, "other"));
+        for stranger in [other, Reader::Institution(InstitutionId::MAX), Reader::Public] {
+            assert_eq!(all(stranger, begin, 9), "");
+        }
+    }
+
+    #[test]
+    fn no_missing_block_is_passed_over() {
+        let blocks = [1, 3].map(|height| stored_block(height, 10 * height, vec![], vec![]));
+        for from in [EventsFrom::Time(TimeMs::new(15)), EventsFrom::Position(Position::NONE)] {
+            let found = page(&replica_with(&blocks), Reader::Unrestricted, from, LAST, 9);
+            assert!(matches!(found, Err(ReadError::Missing { .. })), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_position_that_the_chain_has_not_reached_is_refused() {
+        let from = EventsFrom::Position(Position::new(LAST.next(), 1).unwrap());
+        let refused = page(&reader(), Reader::Unrestricted, from, LAST, 9);
+        assert!(matches!(refused, Err(ReadError::NotYet(_))), "{refused:?}");
+    }
+}

@@ -1,0 +1,134 @@
+//! The thread that makes marks: for new blocks, for fetched ones, and for those that an earlier
+//! release stored. Payments never wait for it, and a fault here stops nothing else.
+//!
+//! Each chain gets a step in each round. While a chain is behind, the thread pauses for as long as
+//! the round took. Otherwise, and while the node is busy, there is one round a second.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tributary_transport::Outage;
+
+use super::Marks;
+use super::marker::{Marker, Progress};
+use crate::chain::{ChainHandle, Published};
+use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::missing::MissingBlocks;
+use crate::node::stop::Stop;
+use crate::node::{measure, priority};
+
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// After a fault, or a block that is missing.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// A node whose chains together execute more outcomes a second is busy.
+const BUSY_OUTCOMES_PER_SECOND: u64 = 100_000;
+
+pub struct Background {
+    marks: Arc<Marks>,
+    /// The chains to mark now.
+    hosted: Box<dyn Fn() -> Vec<Arc<ChainHandle>> + Send>,
+    chains: Vec<MarkedChain>,
+}
+
+struct MarkedChain {
+    marker: Marker,
+    reader: Arc<BlockReader>,
+    published: Arc<Published>,
+    missing: Arc<MissingBlocks>,
+    marked: u64,
+    retry_at: Option<Instant>,
+    outage: Outage,
+}
+
+impl Background {
+    pub fn new(
+        marks: &Arc<Marks>,
+        hosted: impl Fn() -> Vec<Arc<ChainHandle>> + Send + 'static,
+    ) -> Self {
+        Self { marks: Arc::clone(marks), hosted: Box::new(hosted), chains: Vec::new() }
+    }
+
+    fn follow_hosted(&mut self) {
+        let hosted = (self.hosted)();
+        let is_of =
+            |marked: &MarkedChain, it: &ChainHandle| Arc::ptr_eq(&marked.reader, &it.reader);
+        self.chains.retain(|marked| hosted.iter().any(|handle| is_of(marked, handle)));
+        for handle in hosted {
+            if !self.chains.iter().any(|marked| is_of(marked, &handle)) {
+                self.chains.push(MarkedChain {
+                    marker: Marker::new(Arc::clone(&self.marks), Arc::clone(&handle.reader)),
+                    reader: Arc::clone(&handle.reader),
+                    published: Arc::clone(&handle.published),
+                    missing: Arc::clone(&handle.missing),
+                    marked: 0,
+                    retry_at: None,
+                    outage: Outage::default(),
+                });
+            }
+        }
+    }
+
+    /// Runs until the node stops.
+    pub(crate) fn run(mut self, stop: &Stop) -> Result<(), Infallible> {
+        priority::lower_by(priority::MARKS);
+        let (mut counted_at, mut counted, mut is_busy) = (Instant::now(), 0, false);
+        loop {
+            let began = Instant::now();
+            let is_behind = self.round();
+            if counted_at.elapsed() >= ROUND_INTERVAL {
+                let executed: u64 = self.chains.iter().map(|it| it.reader.executed()).sum();
+                let elapsed_ms = tributary_types::millis(counted_at.elapsed());
+                is_busy = executed.saturating_sub(counted) * 1_000 / elapsed_ms
+                    > BUSY_OUTCOMES_PER_SECOND;
+                (counted_at, counted) = (Instant::now(), executed);
+            }
+            let pause = if is_behind && !is_busy { began.elapsed() } else { ROUND_INTERVAL };
+            if !stop.pause(pause) {
+                self.marks.store.close();
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns whether a chain has more blocks that can be marked now.
+    fn round(&mut self) -> bool {
+        self.follow_hosted();
+        if self.marks.delete_if_damaged() {
+            self.chains.iter_mut().for_each(|chain| chain.marker.forget());
+        }
+        self.chains.iter_mut().fold(false, |is_behind, chain| chain.step() | is_behind)
+    }
+}
+
+impl MarkedChain {
+    /// Returns whether more blocks can be marked now.
+    fn step(&mut self) -> bool {
+        let Some(last) = self.published.get().map(|it| it.status.height) else { return false };
+        let (chain, now) = (self.reader.chain(), Instant::now());
+        if self.retry_at.is_none_or(|at| at <= now) {
+            self.retry_at = Some(now + RETRY_INTERVAL);
+            match self.marker.step(last) {
+                Ok(Progress { marked, lacks_block }) => {
+                    self.marked = marked.get();
+                    if let Some(seconds) = self.outage.ends(now) {
+                        tracing::info!(%chain, "blocks are marked again after {seconds} s");
+                    }
+                    if !lacks_block {
+                        self.retry_at = None;
+                    } else if !self.missing.may_lack_blocks() {
+                        // The backfill does not know of deep gaps and of damaged blocks.
+                        self.missing.demand(marked.next());
+                    }
+                }
+                Err(error) => {
+                    if self.outage.fails(&error.to_string(), now).is_some() {
+                        tracing::warn!(%chain, "blocks are not marked, so old reads are slow: {error}");
+                    }
+                }
+            }
+        }
+        measure::unmarked_blocks(chain, last.get().saturating_sub(self.marked));
+        self.retry_at.is_none() && self.marked < last.get()
+    }
+}

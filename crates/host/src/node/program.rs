@@ -1,0 +1,66 @@
+//! The main function of the programs that host replicas. They differ in the kind of chains that
+//! they host.
+
+use std::process::ExitCode;
+
+use clap::{Args as _, Command, FromArgMatches as _};
+use tributary_service::args::exit;
+use tributary_service::data_dir::{self, Origin};
+use tributary_service::topology::NodeRole;
+use tributary_service::{ServiceArgs, runtime, settings, telemetry};
+
+use crate::node::checked::Checked;
+use crate::node::config::NodeConfig;
+use crate::node::host::Host;
+use crate::node::measure;
+use crate::node::survey::create_data;
+
+/// The command line of such a program.
+#[derive(Debug, Clone, clap::Args)]
+pub struct NodeArgs {
+    #[command(flatten)]
+    service: ServiceArgs,
+    /// Makes the data directory, then exits; without one the node does not start
+    #[arg(long, value_name = "FOR", conflicts_with = "check")]
+    create_data: Option<Origin>,
+}
+
+/// The main function of a program that only hosts replicas. `program` has its name and says what it
+/// does.
+#[must_use]
+pub fn main_of_program(role: NodeRole, program: Command) -> ExitCode {
+    let arguments = NodeArgs::augment_args(Command::default());
+    let program = program.version(env!("CARGO_PKG_VERSION")).args(arguments.get_arguments());
+    match NodeArgs::from_arg_matches(&program.get_matches()) {
+        Ok(arguments) => main_of(role, &arguments),
+        Err(error) => error.exit(),
+    }
+}
+
+/// Runs such a program until it ends. The topology must give the node this role. The exit status is
+/// 0 after an orderly stop; else one sentence goes to standard error.
+#[must_use]
+pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
+    exit(&role.to_string(), run(role, arguments).map_err(|error| error.to_string()))
+}
+
+fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::Error>> {
+    tributary_service::shutdown::survive_hangups()?;
+    telemetry::install_logs()?;
+    let config: NodeConfig = settings::load(&arguments.service)?;
+    let checked = Checked::load(config, role)?;
+    let data_dir = &checked.config.data_dir;
+    if let Some(origin) = arguments.create_data {
+        return Ok(runtime::builder().build()?.block_on(create_data(&checked, origin))?);
+    }
+    if arguments.service.check {
+        data_dir::check_cluster(data_dir, &checked.cluster.hash)?;
+        return Ok(data_dir::check(data_dir)?);
+    }
+    settings::log_effective(&checked.config);
+    let metrics = telemetry::install_metrics()?;
+    telemetry::describe_metrics(measure::HELP);
+    measure::start_counters();
+    Host::start(checked, Some(metrics))?.run()?;
+    Ok(())
+}

@@ -1,0 +1,4 @@
+//! Policies, legal orders, sanctions screening and AML alerts.
+
+pub(crate) mod blocked;
+pub mod policy;

@@ -1,0 +1,3 @@
+//! Messages between institutions, and confirmation of payee.
+
+pub mod payees;

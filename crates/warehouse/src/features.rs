@@ -1,0 +1,4 @@
+//! The optional features. Each has the same folder in every crate.
+
+pub(crate) mod clearing;
+pub(crate) mod exchange;

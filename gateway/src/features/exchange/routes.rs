@@ -1,0 +1,4 @@
+//! The routes of rates, quotes and exchanges.
+
+pub(crate) mod exchanges;
+pub(crate) mod quotes;

@@ -1,0 +1,4 @@
+//! The routes of messages and of confirmation of payee.
+
+pub(crate) mod messages;
+pub(crate) mod payees;

@@ -1,0 +1,82 @@
+//! What a gateway tells its operators at `/readyz`, `/status` and `/metrics`.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+use tributary_client::ChainId;
+use tributary_service::limits::Limit;
+use tributary_service::status::ProcessStatus;
+
+use crate::api::Api;
+use crate::limits::{CONNECTIONS_MAX, HTTP2_REQUESTS_MAX, WEBHOOKS_MAX};
+use crate::server::room::Room;
+use crate::server::tls::Tls;
+
+#[derive(Clone)]
+pub struct Health {
+    pub tls: Option<Arc<Tls>>,
+    pub stage: Stage,
+}
+
+#[derive(Clone)]
+pub enum Stage {
+    /// No router has answered yet, and the API's port is closed.
+    Waiting {
+        reason: String,
+        chains: Vec<ChainId>,
+        front_end_ends_ms: u64,
+    },
+    Serving {
+        api: Arc<Api>,
+        connections: Arc<Semaphore>,
+    },
+}
+
+impl Health {
+    /// Why the gateway is not ready.
+    pub fn missing(&self) -> Vec<String> {
+        match &self.stage {
+            Stage::Waiting { reason, .. } => vec![reason.clone()],
+            Stage::Serving { api, .. } => api.chains.missing(),
+        }
+    }
+
+    /// It reads files.
+    pub fn add_to(&self, status: &mut ProcessStatus) {
+        let front_end_ends_ms = match &self.stage {
+            Stage::Waiting { chains, front_end_ends_ms, .. } => {
+                status.reaches = chains.iter().map(|chain| (*chain, false)).collect();
+                *front_end_ends_ms
+            }
+            Stage::Serving { api, connections } => {
+                status.reaches = api.chains.reached();
+                add_limits(status, api, connections);
+                api.client.certificate_ends().get()
+            }
+        };
+        status.certificates.insert("front-end".to_owned(), front_end_ends_ms);
+        status.certificates.extend(self.tls.as_ref().map(|it| ("https".to_owned(), it.ends_ms())));
+        status.certificate_ends_ms = status.certificates.values().min().copied();
+    }
+}
+
+fn add_limits(status: &mut ProcessStatus, api: &Api, connections: &Semaphore) {
+    let mut add = |limit: Limit, used: usize, max: usize| {
+        status.limits.push(limit.at(used as u64, max as u64));
+    };
+    let (used, max) = (api.room.used(), api.room.size);
+    add(Limit::GATEWAY_BODY_BYTES, used.bytes, max.bytes);
+    add(Limit::GATEWAY_STREAMS, used.long_replies, max.long_replies);
+    add(Limit::GATEWAY_PAGES, used.pages, max.pages);
+    let (used, max) = (api.keys.most_used(), Room::KEY_SIZE);
+    add(Limit::GATEWAY_BODY_BYTES_OF_KEY, used.bytes, max.bytes);
+    add(Limit::GATEWAY_STREAMS_OF_KEY, used.long_replies, max.long_replies);
+    add(Limit::GATEWAY_PAGES_OF_KEY, used.pages, max.pages);
+    let open = CONNECTIONS_MAX - connections.available_permits();
+    add(Limit::GATEWAY_CONNECTIONS, open, CONNECTIONS_MAX);
+    let requests = HTTP2_REQUESTS_MAX - api.http2_requests.available_permits();
+    add(Limit::GATEWAY_HTTP2_REQUESTS, requests, HTTP2_REQUESTS_MAX);
+    if let Some(webhooks) = &api.webhooks {
+        add(Limit::GATEWAY_WEBHOOKS, webhooks.count(), WEBHOOKS_MAX);
+    }
+}

@@ -1,0 +1,3 @@
+//! Policies, legal orders, sanctions screening and AML alerts.
+
+pub mod alerts;
