@@ -8,7 +8,9 @@ use anyhow::{Result, bail};
 use crate::repository::Repository;
 
 mod circles;
+mod features;
 mod fence;
+mod folders;
 mod functions;
 mod hashes;
 mod heads;
@@ -49,6 +51,8 @@ const RULES: &[fn(&Repository) -> Vec<Finding>] = &[
     heavy::check,
     fence::check,
     circles::check,
+    features::check,
+    folders::check,
     manifests::check,
     untested::check,
     heads::check,
