@@ -22,7 +22,7 @@ use crate::features::compliance::policies::watch::PolicyWatch;
 use crate::limits::{HTTP2_REQUESTS_MAX, WAIT_DEFAULT};
 use crate::payments::join::Joiner;
 use crate::payments::texts::TextStore;
-use crate::server::room::Room;
+use crate::server::capacity::Capacity;
 use crate::settings::{GatewaySettings, IndexSettings, Iso20022Settings, PayeeCheckSettings};
 use crate::timers::Timers;
 use crate::webhooks::Webhooks;
@@ -37,7 +37,7 @@ pub struct Api {
     pub(crate) running: Mutex<HashSet<blake3::Hash>>,
     pub(crate) plain: Joiner,
     pub(crate) keyed: Joiner,
-    pub(crate) room: Room,
+    pub(crate) capacity: Capacity,
     pub(crate) http2_requests: Arc<Semaphore>,
     pub(crate) newest: Newest,
     pub(crate) chains: ChainWatch,
@@ -92,7 +92,7 @@ impl Api {
             running,
             plain,
             keyed,
-            room: Room::of_gateway(),
+            capacity: Capacity::of_gateway(),
             http2_requests: Arc::new(Semaphore::new(HTTP2_REQUESTS_MAX)),
             newest,
             chains: ChainWatch::default(),

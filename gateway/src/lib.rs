@@ -2,13 +2,13 @@
 //!
 //! The way of a request:
 //!
-//! 1. `server` accepts the connection, with `tls` unless it is on loopback, and speaks HTTP/1.1
+//! 1. `server` accepts the connection, with TLS unless it is on loopback, and speaks HTTP/1.1
 //!    or HTTP/2 on it.
-//! 2. `caller` finds the request's API key in [`api_keys`], or in a browser's [`sessions`].
-//! 3. `input` reads body, query and path within the [`limits`].
+//! 2. `access::caller` finds the request's API key in [`api_keys`], or in a browser's [`sessions`].
+//! 3. `server::input` reads body, query and path within the [`limits`].
 //! 4. A function of `routes` finds the accounts (`accounts`) and makes payments.
-//! 5. `submit` sends them, under load together (`join`), and makes of the SDK's
-//!    result a `payment` or a `problem`.
+//! 5. `payments::submit` sends them, batched under load (`payments::join`), and turns the SDK's
+//!    result into a payment or a `problem`.
 //! 6. `server` discards the body of a request that was refused before it was read.
 //!
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
@@ -55,6 +55,6 @@ pub use openapi::openapi;
 pub use payments::{index, money};
 pub use problem::Problem;
 pub use problem::catalogue::Code;
-pub use server::room::Place;
+pub use server::capacity::Place;
 pub use server::{Gateway, Pages};
 pub use settings::GatewaySettings;

@@ -1,5 +1,6 @@
 //! Accepts connections and serves HTTP on them. A slow or vanished peer loses its connection.
 
+pub(crate) mod capacity;
 mod connection;
 pub(crate) mod headers;
 pub(crate) mod health;
@@ -7,7 +8,6 @@ mod http1;
 mod http10;
 mod http2;
 pub(crate) mod input;
-pub(crate) mod room;
 pub(crate) mod tls;
 mod unread;
 mod wording;

@@ -263,6 +263,9 @@ impl Replica {
         }
     }
 
+    /// Proposes at most one block to Raft, and returns whether it did. In order of priority, that is
+    /// a validator change, a block without requests that a proof or a lagging block time needs, the
+    /// queued requests, or a block that advances time for due work or a read.
     fn propose_next(&mut self) -> bool {
         if self.in_flight.len() >= self.config.limits.in_flight_blocks_max {
             return false;
@@ -281,20 +284,22 @@ impl Replica {
             None if self.snapshot_queue.holds_blocks_back(!idle, self.now_ms()) => return false,
             None => {}
         }
-        let waits = !self.pending.is_queue_empty();
-        let needs_provable = (self.reads.want_provable()
+        let has_requests = !self.pending.is_queue_empty();
+        // Proofs and snapshots need a state root, which a block with only clock reports always has.
+        let needs_state_root = (self.reads.want_provable()
             || self.snapshot_queue.needs_block_after(self.ledger.header()))
             && !self.in_flight.iter().any(|block| block.body.is_time_only());
-        if !idle && !waits && !needs_provable {
+        if !idle && !has_requests && !needs_state_root {
             return false;
         }
         let Some((present, clocks)) = self.present() else { return false };
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
-        if needs_provable || waits && present > self.expected_time.plus_ms(step_ms_max) {
+        // A block advances time by a bounded step. Catch up first, or new ids would seem to be from the future.
+        if needs_state_root || has_requests && present > self.expected_time.plus_ms(step_ms_max) {
             return self.propose(Gathered::without_requests(clocks, None), present);
         }
-        let is_paced = self.next_block_in() == Some(Duration::ZERO);
-        if waits && (idle || is_paced || self.pending.fills_a_block()) {
+        let is_interval_over = self.next_block_in() == Some(Duration::ZERO);
+        if has_requests && (idle || is_interval_over || self.pending.fills_a_block()) {
             let gathered = self.pending.gather(clocks);
             return self.propose(gathered, present);
         }

@@ -104,7 +104,8 @@ outcome_codes! {
     /// The payment or operation was executed. This is final.
     Committed = 0, "committed", Committed, rules 1,
         "it was executed";
-    /// A refund or payout waits until the merchant has enough money. This is not final.
+    /// A refund or payout waits while its chain requests the merchant's money from the HF chain. This is
+    /// not final: it is refused as `insufficient_funds` if too little arrives.
     AwaitingFunds = 1, "awaiting_funds", Pending, rules 1,
         "it waits for the merchant's money";
     /// The payer was debited, and the money is on its way to the payee's chain. This is not final.

@@ -20,7 +20,7 @@ use tributary_client::{TimeMs, wall_clock};
 use self::files::KeyFiles;
 pub use self::rights::{AmountLimits, Rights, Scope};
 pub use self::store::KeyStore;
-use crate::server::room::{Counts, Room};
+use crate::server::capacity::{Capacity, Counts};
 
 /// Lets scanners of secrets recognise a key.
 const PREFIX: &str = "trb_";
@@ -53,7 +53,7 @@ pub struct ApiKeys {
 #[derive(Debug)]
 pub(crate) struct UsedKey {
     pub key: ApiKey,
-    pub room: Room,
+    pub capacity: Capacity,
     /// If there is one, the key is valid only while it exists.
     pub file: Option<PathBuf>,
     /// Each answer of the database moves it on.
@@ -78,8 +78,8 @@ impl ApiKey {
 }
 
 impl UsedKey {
-    pub fn new(key: ApiKey, room: Room, file: Option<PathBuf>, until: TimeMs) -> Arc<Self> {
-        Arc::new(Self { key, room, file, valid_until_ms: until.get().into() })
+    pub fn new(key: ApiKey, capacity: Capacity, file: Option<PathBuf>, until: TimeMs) -> Arc<Self> {
+        Arc::new(Self { key, capacity, file, valid_until_ms: until.get().into() })
     }
 
     pub fn is_valid(&self) -> bool {
@@ -130,13 +130,13 @@ impl ApiKeys {
     /// What the requests of a key take now: bytes, and streams or statements.
     #[must_use]
     pub fn in_use(&self, id: &str) -> (usize, usize) {
-        let used = self.used.iter().find(|it| it.key.id == id).map(|it| it.room.used());
+        let used = self.used.iter().find(|it| it.key.id == id).map(|it| it.capacity.used());
         used.map_or((0, 0), |it| (it.bytes, it.long_replies))
     }
 
-    /// The most that any one key takes of each part of its room.
+    /// The most that any one key takes of each part of its capacity.
     pub(crate) fn most_used(&self) -> Counts {
-        self.used.iter().map(|it| it.room.used()).fold(Counts::default(), Counts::max_of_each)
+        self.used.iter().map(|it| it.capacity.used()).fold(Counts::default(), Counts::max_of_each)
     }
 }
 

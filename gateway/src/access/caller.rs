@@ -19,8 +19,8 @@ use crate::limits::{
 };
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
+use crate::server::capacity::{self, Place};
 use crate::server::headers::preferred_wait;
-use crate::server::room::{self, Place};
 
 /// The first argument of every route that needs an API key, so no body is read before authentication.
 pub struct Caller {
@@ -28,7 +28,7 @@ pub struct Caller {
     used: Arc<UsedKey>,
     pub session: Option<Arc<Session>>,
     pub wait: Duration,
-    /// The request's share of the gateway's memory.
+    /// The memory reserved for this request, which is released when it is dropped.
     pub room: Place,
 }
 
@@ -80,7 +80,7 @@ impl Caller {
         api: &Arc<Api>,
     ) -> Result<Self, Problem> {
         let bytes = u32::try_from(body_bytes(headers)?).unwrap_or(u32::MAX);
-        let room = room::take(&used.room.bytes, &api.room.bytes, bytes);
+        let room = capacity::take(&used.capacity.bytes, &api.capacity.bytes, bytes);
         let room =
             room.ok_or_else(|| Code::Overloaded.because("too many requests are under way"))?;
         Ok(Self { api: Arc::clone(api), used, session, wait: wait(headers), room })
@@ -103,13 +103,14 @@ impl Caller {
 
     /// Reserves capacity for an event stream or an account statement.
     pub fn long_reply(&self) -> Result<Place, Problem> {
-        let place = room::take(&self.used.room.long_replies, &self.api.room.long_replies, 1);
+        let place =
+            capacity::take(&self.used.capacity.long_replies, &self.api.capacity.long_replies, 1);
         place.ok_or_else(|| Code::Overloaded.because("too many streams and statements are open"))
     }
 
     /// Reserves capacity for rendering a dashboard page.
     pub fn page(&self) -> Result<Place, Problem> {
-        let place = room::take(&self.used.room.pages, &self.api.room.pages, 1);
+        let place = capacity::take(&self.used.capacity.pages, &self.api.capacity.pages, 1);
         place.ok_or_else(|| Code::Overloaded.because("too many pages are being made"))
     }
 
@@ -130,10 +131,10 @@ pub fn not_its_merchant() -> Problem {
 }
 
 /// Reserves memory for a request's headers. Returns `None` at capacity, or without a valid API key.
-pub fn room_for_head(headers: &HeaderMap, api: &Api) -> Option<Place> {
+pub fn reserve_head(headers: &HeaderMap, api: &Api) -> Option<Place> {
     let text = bearer(headers).ok()?;
     let used = api.key_in_use(text).or_else(|| api.key_in_snapshot(text).ok()?)?;
-    room::take(&used.room.bytes, &api.room.bytes, HEAD_BYTES_MAX)
+    capacity::take(&used.capacity.bytes, &api.capacity.bytes, HEAD_BYTES_MAX)
 }
 
 fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {

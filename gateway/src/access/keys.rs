@@ -13,7 +13,7 @@ use crate::access::api_keys::{ApiKey, UsedKey, id_in};
 use crate::api::Api;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
-use crate::server::room::Room;
+use crate::server::capacity::Capacity;
 
 /// An unchanged snapshot is saved this often, for its time.
 const SAVE_INTERVAL_MS: u64 = 60_000;
@@ -82,7 +82,7 @@ impl Api {
         if until <= wall_clock() {
             return Ok(None);
         }
-        let new = UsedKey::new(key, Room::of_key(), file, until);
+        let new = UsedKey::new(key, Capacity::of_key(), file, until);
         let mut used =
             self.keys.used.entry(blake3::hash(text.as_bytes())).or_insert_with(|| Arc::clone(&new));
         if !used.is_valid() {

@@ -140,7 +140,7 @@ mod tests {
 
     use super::*;
     use crate::access::api_keys::{ApiKeys, Rights, Scope};
-    use crate::server::room::Room;
+    use crate::server::capacity::Capacity;
 
     fn with_cookie(set: &str) -> HeaderMap {
         let line = format!("other=é; {}", set.split(';').next().unwrap());
@@ -153,7 +153,7 @@ mod tests {
         let (keys, sessions) = (ApiKeys::new(directory.path()), Sessions::new(true));
         let (stored, key) = keys.create("desk", Rights::Scopes([Scope::Read].into())).unwrap();
         let file = keys.files.read(&stored.id).unwrap().map(|it| it.1);
-        let used = UsedKey::new(stored, Room::of_key(), file, TimeMs::new(u64::MAX));
+        let used = UsedKey::new(stored, Capacity::of_key(), file, TimeMs::new(u64::MAX));
         let start = Instant::now();
         let set = |at| sessions.open(Arc::clone(&used), &HeaderMap::new(), at);
         let is_open = |request: &HeaderMap, at| sessions.find(request, at).is_some();

@@ -18,8 +18,8 @@ use crate::payments::payment::Payment;
 use crate::payments::submit::Submission;
 use crate::problem::catalogue::Code;
 use crate::problem::{Document, Problem, unanswered};
+use crate::server::capacity::Place;
 use crate::server::input::{JsonBody, KeyHeader};
-use crate::server::room::Place;
 
 /// A larger batch gets all its memory at once, which saves copies.
 const SMALL_BATCH: usize = 1_024;
@@ -68,7 +68,7 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
     }
     let (submissions, problems) = prepare(payments, &caller).await?;
     let others = Submission::send_all(&submissions, &caller).await?;
-    let reply = Reply { json: results(&submissions, others, problems), _room: caller.room };
+    let reply = Reply { json: results(&submissions, others, problems), _reservation: caller.room };
     let headers = [(header::CONTENT_TYPE, "application/json")];
     Ok((StatusCode::MULTI_STATUS, headers, Bytes::from_owner(reply)).into_response())
 }
@@ -163,7 +163,7 @@ async fn look_up(
 /// Counts as under way until the caller has read it.
 struct Reply {
     json: Vec<u8>,
-    _room: Place,
+    _reservation: Place,
 }
 
 impl AsRef<[u8]> for Reply {

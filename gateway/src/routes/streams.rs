@@ -23,7 +23,7 @@ use crate::features::clearing;
 use crate::features::clearing::cursor::JournalCursor;
 use crate::limits::{HEARTBEAT_INTERVAL, RECONNECT_DELAY, STREAM_OPEN_TIME_MAX};
 use crate::problem::Problem;
-use crate::server::room::Place;
+use crate::server::capacity::Place;
 
 /// Half of the time for opening is left to check the request.
 const NOW_TIME_MAX: Duration = Duration::from_millis(STREAM_OPEN_TIME_MAX.as_secs() * 1_000 / 2);
@@ -35,7 +35,7 @@ struct Stream {
     request: StreamRequest,
     /// `None` until the cluster has answered.
     feed: Option<Feed>,
-    _place: Place,
+    _permit: Place,
 }
 
 enum StreamRequest {
@@ -53,7 +53,7 @@ pub async fn open(
     query: EventQuery,
     start: Option<StreamStart>,
 ) -> Result<Response, Problem> {
-    let (place, deadline) = (caller.long_reply()?, Instant::now() + STREAM_OPEN_TIME_MAX);
+    let (permit, deadline) = (caller.long_reply()?, Instant::now() + STREAM_OPEN_TIME_MAX);
     let start = match start {
         Some(start) => start.for_types(query.types(), false),
         None => {
@@ -64,7 +64,7 @@ pub async fn open(
         }
     };
     let (waiting, request) = (opening(&start), StreamRequest::Payments(Box::new(query), start));
-    respond(Stream { caller, request, feed: None, _place: place }, waiting, deadline).await
+    respond(Stream { caller, request, feed: None, _permit: permit }, waiting, deadline).await
 }
 
 /// As [`open`], for the events of clearing.
@@ -72,7 +72,7 @@ pub async fn open_clearing(
     caller: Caller,
     start: Option<JournalCursor>,
 ) -> Result<Response, Problem> {
-    let (place, deadline) = (caller.long_reply()?, Instant::now() + STREAM_OPEN_TIME_MAX);
+    let (permit, deadline) = (caller.long_reply()?, Instant::now() + STREAM_OPEN_TIME_MAX);
     let client = caller.api.client.with_deadline(NOW_TIME_MAX);
     let by_time = JournalCursor::From(before_new_payments(&client));
     let start = match start {
@@ -80,7 +80,8 @@ pub async fn open_clearing(
         None => JournalCursor::now(&client).await.unwrap_or(by_time),
     };
     let request = StreamRequest::Clearing(start);
-    respond(Stream { caller, request, feed: None, _place: place }, opening(&start), deadline).await
+    respond(Stream { caller, request, feed: None, _permit: permit }, opening(&start), deadline)
+        .await
 }
 
 /// `waiting` is the first frame if the cluster has not answered by the deadline.

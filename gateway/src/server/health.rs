@@ -9,7 +9,7 @@ use tributary_service::status::ProcessStatus;
 
 use crate::api::Api;
 use crate::limits::{CONNECTIONS_MAX, HTTP2_REQUESTS_MAX, WEBHOOKS_MAX};
-use crate::server::room::Room;
+use crate::server::capacity::Capacity;
 use crate::server::tls::Tls;
 
 #[derive(Clone)]
@@ -64,11 +64,11 @@ fn add_limits(status: &mut ProcessStatus, api: &Api, connections: &Semaphore) {
     let mut add = |limit: Limit, used: usize, max: usize| {
         status.limits.push(limit.at(used as u64, max as u64));
     };
-    let (used, max) = (api.room.used(), api.room.size);
+    let (used, max) = (api.capacity.used(), api.capacity.size);
     add(Limit::GATEWAY_BODY_BYTES, used.bytes, max.bytes);
     add(Limit::GATEWAY_STREAMS, used.long_replies, max.long_replies);
     add(Limit::GATEWAY_PAGES, used.pages, max.pages);
-    let (used, max) = (api.keys.most_used(), Room::KEY_SIZE);
+    let (used, max) = (api.keys.most_used(), Capacity::KEY_SIZE);
     add(Limit::GATEWAY_BODY_BYTES_OF_KEY, used.bytes, max.bytes);
     add(Limit::GATEWAY_STREAMS_OF_KEY, used.long_replies, max.long_replies);
     add(Limit::GATEWAY_PAGES_OF_KEY, used.pages, max.pages);

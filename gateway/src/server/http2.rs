@@ -26,20 +26,20 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::writes::JoinedWrites;
 use super::connection::Socket;
-use crate::access::caller::{declared_length, room_for_head};
+use crate::access::caller::{declared_length, reserve_head};
 use crate::limits::{
     HEAD_BYTES_MAX, HTTP2_CLOSE_TIME_MAX, HTTP2_CONNECTION_WINDOW_BYTES, HTTP2_RESET_INTERVAL,
     HTTP2_RESETS_MAX, HTTP2_SEND_BYTES_MAX, HTTP2_STREAM_ERRORS_MAX, HTTP2_STREAM_WINDOW_BYTES,
     HTTP2_STREAMS_MAX, HTTP2_STREAMS_MIN, READ_TIME_MAX, REQUEST_BYTES_MIN,
 };
 use crate::routes::{Routes, is_payment};
-use crate::server::room::Place;
+use crate::server::capacity::Place;
 
 /// Why a request did not get its whole reply.
 #[derive(Debug, Clone, Copy)]
 enum Reset {
     Cancelled,
-    /// The gateway had no room for it.
+    /// The gateway had no capacity for it.
     Refused,
     /// The caller took no bytes of the reply for too long.
     Unread,
@@ -152,7 +152,7 @@ impl Requests {
     fn place(&self, headers: &HeaderMap) -> Option<Either<OwnedSemaphorePermit, Place>> {
         let api = &self.routes.api;
         let shared = Arc::clone(&api.http2_requests).try_acquire_owned().ok();
-        shared.map(Either::Left).or_else(|| room_for_head(headers, api).map(Either::Right))
+        shared.map(Either::Left).or_else(|| reserve_head(headers, api).map(Either::Right))
     }
 
     fn end(&mut self, end: Result<(), Reset>) {

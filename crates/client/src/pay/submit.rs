@@ -70,7 +70,7 @@ impl Client {
         without_causes(self.submit_with_causes(requests).await)
     }
 
-    /// As [`Client::submit`]. An error also has its [passing cause](ItemFailure::passing_cause).
+    /// As [`Client::submit`]. An error also has its [temporary cause](ItemFailure::passing_cause).
     #[must_use = "each result can be a refusal"]
     pub async fn submit_with_causes(&self, requests: &[impl Submittable]) -> Vec<ResultWithCause> {
         let mut results = self.submit_by_form(requests).await;

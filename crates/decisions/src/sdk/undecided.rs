@@ -58,7 +58,7 @@ enum Item {
         /// because it is rare.
         fallback: Option<Box<Outcome>>,
         /// The temporary cause for which the last attempt was refused.
-        passing_cause: Option<Box<NotFinal>>,
+        temporary_cause: Option<Box<NotFinal>>,
     },
     Decided(ResultWithCause),
 }
@@ -69,10 +69,10 @@ impl Item {
         match self {
             Self::Decided(result) => result,
             Self::Open { fallback: Some(refused), may_have_executed: false, .. } => Ok(*refused),
-            Self::Open { attempts, last, may_have_executed, passing_cause, .. } => {
+            Self::Open { attempts, last, may_have_executed, temporary_cause, .. } => {
                 let last = last.unwrap_or_else(|| "never sent".to_owned());
                 let error = ItemError::Unanswered { attempts, last, may_have_executed };
-                Err(ItemFailure { error, passing_cause })
+                Err(ItemFailure { error, passing_cause: temporary_cause })
             }
         }
     }
@@ -89,7 +89,7 @@ impl Item {
                 last: Some(last),
                 may_have_executed: false,
                 fallback,
-                passing_cause: None,
+                temporary_cause: None,
             };
         }
     }
@@ -104,7 +104,7 @@ impl Undecided {
             last: None,
             may_have_executed: false,
             fallback: None,
-            passing_cause: None,
+            temporary_cause: None,
         };
         Self {
             items: vec![open; times.len()],
@@ -246,8 +246,8 @@ impl Undecided {
             }
             RouterError::NotFinal(ref cause) => {
                 self.leave_open(index, error.to_string(), true);
-                if let Item::Open { passing_cause, .. } = &mut self.items[index] {
-                    *passing_cause = Some(cause.clone());
+                if let Item::Open { temporary_cause, .. } = &mut self.items[index] {
+                    *temporary_cause = Some(cause.clone());
                 }
                 match (&**cause, &mut self.postponed) {
                     (NotFinal::Receipt(it), Some(postponed))
@@ -294,7 +294,7 @@ impl Undecided {
     /// The result for an item with this outcome. The item is unanswered if the outcome is a refusal
     /// that leaves the id free, and an earlier attempt may have executed or can still execute.
     fn result_of(&self, index: usize, outcome: Outcome) -> ResultWithCause {
-        if let item @ Item::Open { passing_cause: Some(cause), .. } = &self.items[index]
+        if let item @ Item::Open { temporary_cause: Some(cause), .. } = &self.items[index]
             && **cause == NotFinal::Receipt(outcome)
         {
             return item.clone().into_result();
@@ -327,10 +327,10 @@ impl Undecided {
     }
 
     fn leave_open(&mut self, index: usize, reason: String, unknown: bool) {
-        if let Item::Open { attempts, last, may_have_executed, passing_cause, .. } =
+        if let Item::Open { attempts, last, may_have_executed, temporary_cause, .. } =
             &mut self.items[index]
         {
-            *passing_cause = None;
+            *temporary_cause = None;
             *attempts += 1;
             *last = Some(reason);
             *may_have_executed |= unknown;

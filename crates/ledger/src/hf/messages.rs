@@ -54,6 +54,7 @@ impl HfChain {
     ) -> Result<(), RuleBroken> {
         let last = self.last_statements.get().0.get(&source).copied();
         let last = last.ok_or(RuleBroken("statement from a chain that is not a user chain"))?;
+        // A statement's `epoch` is its sequence number on its chain, unrelated to the epoch of a restore.
         if statement.epoch != last.epoch + 1 || statement.previous != last.statement {
             return Err(RuleBroken("statement that does not follow the previous one"));
         }

@@ -133,6 +133,7 @@ impl ShapeState {
         }
     }
 
+    /// Whether resharding affects this user chain: it was added later, or has learnt of a slot move.
     pub(crate) const fn has_moves(&self) -> bool {
         self.slots.get().has_moves
     }

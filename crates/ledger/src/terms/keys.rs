@@ -249,7 +249,7 @@ impl Core {
     /// # Errors
     /// `from_future`. The window cannot keep such an id, so the key's answer would not be final.
     #[inline(never)]
-    pub(crate) fn retire_id_beyond(
+    pub(crate) fn retire_id_if_it_outlives_key(
         &mut self,
         until: TimeMs,
         item: &Item,

@@ -13,7 +13,7 @@ use super::Session;
 use crate::access::api_keys::{ApiKey, UsedKey};
 use crate::access::people::Grant;
 use crate::limits::{SESSION_AGE_MAX, SESSION_IDLE_MAX};
-use crate::server::room::Room;
+use crate::server::capacity::Capacity;
 
 const IDLE_MS_MAX: u64 = SESSION_IDLE_MAX.as_secs() * 1_000;
 const AGE_MS_MAX: u64 = SESSION_AGE_MAX.as_secs() * 1_000;
@@ -77,11 +77,11 @@ impl PeopleSessions {
 }
 
 impl Entry {
-    /// `None` for a role of a later release. All sessions of a person share one room.
+    /// `None` for a role of a later release. All sessions of a person share the capacity of one API key.
     fn of<'a>(row: &SessionRow, others: impl Iterator<Item = &'a Self>) -> Option<Self> {
         let grant: Grant = serde_json::from_str(&row.rights).ok()?;
         let sibling = others.map(|it| &it.session.used).find(|it| it.key.id == row.person);
-        let room = sibling.map_or_else(Room::of_key, |it| it.room.clone());
+        let capacity = sibling.map_or_else(Capacity::of_key, |it| it.capacity.clone());
         let key = ApiKey {
             id: row.person.clone(),
             name: row.name.clone(),
@@ -91,7 +91,7 @@ impl Entry {
             hash: String::new(),
         };
         let session = Session {
-            used: UsedKey::new(key, room, None, row.started),
+            used: UsedKey::new(key, capacity, None, row.started),
             form_token: row.form_token.clone(),
             is_of_person: true,
             started: Instant::now(),

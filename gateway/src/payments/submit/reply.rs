@@ -107,6 +107,7 @@ impl Submission {
             let result = Ok(self.shown(own, outcome).with_fees(fees(own, outcome.chain).await));
             return Concluded { index, execution: Some(Execution::Executed), result };
         }
+        // The chain refused it for a temporary cause, so it may still execute.
         if let Err(failure) = &result
             && let Some(cause) = &failure.passing_cause
         {

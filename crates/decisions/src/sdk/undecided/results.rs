@@ -60,15 +60,16 @@ impl ItemError {
 #[error("{error}")]
 #[non_exhaustive]
 pub struct ItemFailure {
-    /// With a passing cause it is [`ItemError::Unanswered`], and the item may execute.
+    /// If `passing_cause` is set, this is [`ItemError::Unanswered`], and the item may execute.
     pub error: ItemError,
-    /// Why the chain has not accepted the item, if a dishonest validator can still execute it once
-    /// that cause has passed. Only a router that demands proofs of the chain reports this.
+    /// The temporary ("passing") reason why the chain has not accepted the item. This is no final
+    /// refusal: a dishonest validator can keep the signed item, and execute it once the reason is gone.
+    /// Only a router that demands proofs of the chain reports this.
     pub passing_cause: Option<Box<NotFinal>>,
 }
 
 impl ItemFailure {
-    /// The code of the passing cause, if the item got a receipt.
+    /// The code of the temporary refusal, if the item got a receipt.
     #[must_use]
     pub fn code(&self) -> Option<OutcomeCode> {
         match self.passing_cause.as_deref()? {

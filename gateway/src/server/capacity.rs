@@ -9,14 +9,17 @@ use crate::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX, PA
 
 /// The capacity of the gateway or of one API key. Clones share it.
 #[derive(Debug, Clone)]
-pub struct Room {
+pub struct Capacity {
     pub size: Counts,
+    /// The memory of requests in flight.
     pub bytes: Arc<Semaphore>,
+    /// Open event streams and account statements.
     pub long_replies: Arc<Semaphore>,
+    /// Dashboard pages being rendered.
     pub pages: Arc<Semaphore>,
 }
 
-/// A number for each part of a [`Room`].
+/// A number for each part of a [`Capacity`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Counts {
     pub bytes: usize,
@@ -24,10 +27,11 @@ pub struct Counts {
     pub pages: usize,
 }
 
-/// Capacity reserved from both the API key and the gateway. Dropping it releases both.
+/// A reservation of capacity: one permit against the API key's limit, and one against the gateway's.
+/// Hold it while the request is in flight. Dropping it releases both.
 pub type Place = [OwnedSemaphorePermit; 2];
 
-impl Room {
+impl Capacity {
     pub const KEY_SIZE: Counts = Counts::limits_divided_by(KEY_SHARE_DIVISOR);
 
     pub fn of_gateway() -> Self {
@@ -71,6 +75,7 @@ impl Counts {
     }
 }
 
+/// Reserves `count` units of both limits without waiting. Returns `None` if either has too few left.
 pub fn take(of_key: &Arc<Semaphore>, of_gateway: &Arc<Semaphore>, count: u32) -> Option<Place> {
     let take = |from: &Arc<Semaphore>| Arc::clone(from).try_acquire_many_owned(count).ok();
     Some([take(of_key)?, take(of_gateway)?])
@@ -82,8 +87,9 @@ mod tests {
 
     #[test]
     fn a_key_that_takes_all_it_can_leaves_room_for_another() {
-        let (gateway, greedy, other) = (Room::of_gateway(), Room::of_key(), Room::of_key());
-        let one = |key: &Room| take(&key.long_replies, &gateway.long_replies, 1);
+        let (gateway, greedy, other) =
+            (Capacity::of_gateway(), Capacity::of_key(), Capacity::of_key());
+        let one = |key: &Capacity| take(&key.long_replies, &gateway.long_replies, 1);
         let taken: Vec<_> = std::iter::from_fn(|| one(&greedy)).collect();
         assert_eq!(taken.len(), LONG_REPLIES_MAX / 2);
         assert!(one(&other).is_some());
