@@ -3,6 +3,9 @@
 //!
 //! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
 //! 3: the outcome is unknown.
+//!
+//! The commands are grouped by job: `payments`, `accounts`, `gateway`, `cluster`, `admin`, `audit` and
+//! the optional `features`. `compat` keeps the spellings of earlier releases.
 
 mod accounts;
 mod admin;

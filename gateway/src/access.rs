@@ -1,4 +1,4 @@
-//! A gateway's copy of the API keys and of people's sessions, and the task that keeps it current.
+//! Authentication: finds a request's `caller` in the gateway's copy of the API keys and sessions.
 //!
 //! Requests read only the copy. One with an unknown key or session waits for the next `refresh`,
 //! which all such requests share. So a new key works at once, and wrong keys cannot flood the database.

@@ -1,4 +1,4 @@
-//! Finds the accounts and currencies that a request names.
+//! Finds the accounts and currencies that a request names, and opens accounts (`onboarding`).
 //!
 //! A customer and a merchant can have the same name. So the field decides which one is meant, never
 //! which one exists: otherwise a new customer could get the payments of a merchant.

@@ -1,4 +1,4 @@
-//! All addresses of the API.
+//! All addresses of the API. The handlers of an optional feature are in its folder under `features`.
 
 pub(crate) mod payments;
 

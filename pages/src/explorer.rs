@@ -1,4 +1,4 @@
-//! The explorer: chains, blocks, statements, accounts, payments and records, as far as the key may read them.
+//! The explorer: chains, blocks, statements, accounts and payments, as far as the key may read them.
 
 pub mod account;
 pub mod block;

@@ -4,7 +4,7 @@
 //!
 //! 1. `visit` finds the browser's session, which `sign_in` has opened. It has the rights of
 //!    a person or an API key.
-//! 2. A function of a part, such as `merchant` or `operator`, reads by the SDK. `orders` adds what the
+//! 2. A function of a part, such as `merchant` or `operator`, reads by the SDK. `payments` adds what the
 //!    database knows. A button leads to an `act`, which calls the same function as the HTTP API.
 //! 3. It makes a `table` of `cell`s, a `chart` and some text.
 //! 4. `frame` puts that into the page, or `download` answers with the table as CSV.

@@ -1,4 +1,4 @@
-//! `pay`: one payment between two names, a split, or a quote. The modules have the other commands that move
+//! `pay`: one payment between two names, a split, or a quote. The modules have other commands that move
 //! or reserve money.
 
 mod columns;

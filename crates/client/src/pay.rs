@@ -1,4 +1,4 @@
-//! Paying: payments, refunds, holds, splits and exchanges.
+//! Paying: payments, refunds, holds and splits.
 //!
 //! The modules are in reading order. `send` and `submit` are the way of every payment.
 

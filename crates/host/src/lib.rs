@@ -11,6 +11,9 @@
 //! - A thread that dies ends the process.
 //! - Reads never go back in time.
 //! - A peer that misbehaves harms no other peer.
+//!
+//! A request enters at `server`, runs in `chain`, and becomes durable in `storage`. `history` keeps
+//! committed blocks, `node` starts and stops the process, and [`observer`] follows chains without voting.
 
 mod chain;
 mod compat;

@@ -2,7 +2,7 @@
 //!
 //! User chains send statements to settle, and request money ([`messages`]). Merchants pay each
 //! other and withdraw here ([`payments`]). Changes by [`operations`] are announced to every user
-//! chain. The [`records`] of documents and the cluster's [`topology`] are here too.
+//! chain. The cluster's [`topology`] is here too.
 
 pub(crate) mod messages;
 pub(crate) mod operations;

@@ -13,9 +13,7 @@
 //! | [`terms`] | keys, holds, refunds of payments, and splits |
 //! | [`sealed`] | how keys and refunded sums leave memory |
 //! | [`resharding`] | how chains join and slots move |
-//! | [`governance`] | the charter, and the resolutions that replace the operator |
-//! | [`clearing`] | what institutions owe each other, their cover, and the supply of an asset |
-//! | [`compliance`] | policies, the levels and tags of accounts, the orders of regulators, and quotas |
+//! | [`features`] | the optional features: the charter (exported as [`governance`]), [`clearing`], [`compliance`], exchanges and records |
 //! | [`state`] | the parts of the state, with their roots, pages, restore and validation |
 //! | [`collections`] | the tables and queues of which those parts are built |
 

@@ -1,4 +1,4 @@
-//! The messages between chains about the shape.
+//! The control messages between chains, such as those that add a chain or move slots.
 
 use tributary_chain::Message;
 use tributary_chain::epoch::Epoch;

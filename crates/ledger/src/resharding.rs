@@ -1,6 +1,6 @@
 //! Chains join a running cluster, and slots move between user chains.
 //!
-//! The HF chain takes the operator's [`orders`]. It copies its registry and merchants to a new chain
+//! The HF chain takes [`operator_orders`]. It copies its registry and merchants to a new chain
 //! ([`joining`]), and moves slots one small group at a time ([`steps`]):
 //!
 //! ```text

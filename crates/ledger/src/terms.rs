@@ -1,6 +1,7 @@
-//! What [`Terms`] add to a payment: idempotency keys, holds, refunds, splits and exchanges.
+//! What [`Terms`] add to a payment: idempotency keys, holds, refunds and splits.
 //!
 //! [`crate::execute::entry`] looks up the key, and calls the module for the payment's purpose.
+//! Exchanges are in [`crate::features::exchange`].
 
 mod holds;
 mod issuer_keys;

@@ -2,7 +2,7 @@
 //!
 //! [`payments`] moves money at once. A refund that its proxy cannot pay waits ([`waiting`]) for
 //! money from the HF chain ([`funding`]). A transfer to another chain waits for the reply
-//! ([`transfers`]), and so does an exchange for a customer there ([`exchanges`]). At the end of a block, waiting refunds are paid and, when due, proxies settle
+//! ([`transfers`]). At the end of a block, waiting refunds are paid and, when due, proxies settle
 //! ([`settlement`]).
 
 pub(crate) mod funding;

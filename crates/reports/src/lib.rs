@@ -1,4 +1,7 @@
 //! Layer 6: what command line and gateway share: actions, names, times, statements, status and proposals.
+//!
+//! `actions` moves money, `stores` keeps names, metadata and the payment index, `show` formats them for
+//! people, and `status` reports on the cluster. `features` has the same for the optional features.
 
 pub mod actions;
 mod compat;

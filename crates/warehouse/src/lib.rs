@@ -11,6 +11,7 @@
 //! | folder | what it holds |
 //! | --- | --- |
 //! | `rows/` | how blocks become rows, and rows become blocks again |
+//! | `features/` | the rows of exchanges and clearing windows |
 //! | `manifest/` | the entries, and the order of writes that keeps the folders true to them |
 //! | `writer/` | merging files, closing days, and setting aside what a restore has lost |
 //! | `verify/` | the checks |

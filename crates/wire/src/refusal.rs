@@ -1,6 +1,6 @@
 //! The refusals that a program acts on, rather than only shows.
 //!
-//! Programs of releases 0.1 and 0.2 send and expect them as text: see [`crate::compat::released`].
+//! Programs of releases 0.1 and 0.2 send and expect them as text: see [`crate::released`].
 
 use std::fmt;
 

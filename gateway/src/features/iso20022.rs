@@ -1,12 +1,12 @@
 //! ISO 20022 between the institution's systems and other institutions.
 //!
 //! ```text
-//! pacs.008 ─▶ intake ─▶ orders: check the payee ─▶ pay ─▶ notice ═▶ arrivals ─▶ the other bank's inbox
+//! pacs.008 ─▶ intake ─▶ payment_orders: check the payee ─▶ pay ─▶ notice ═▶ arrivals ─▶ the other bank's inbox
 //! ```
 //!
-//! `intake` checks an order, and `identity` binds its id in the database. `orders` takes it as far as it can, any
-//! number of times, and `upkeep` does that for pending ones. `cases` passes on what moves no money. The ledger alone
-//! tells what is paid.
+//! `intake` checks an order, and `identity` binds its id in the database. `payment_orders` takes it as far as it
+//! can, any number of times, and `upkeep` does that for pending ones. `cases` passes on what moves no money.
+//! The ledger alone tells what is paid.
 
 pub mod arrivals;
 pub mod cases;

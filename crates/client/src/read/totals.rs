@@ -14,7 +14,7 @@ use crate::{AsOf, MerchantReport};
 #[non_exhaustive]
 pub struct MerchantFunds {
     /// What can be withdrawn or transferred now, unless the merchant is frozen or a regulator's order
-    /// [restricts](crate::features::compliance::Compliance::restrictions) it.
+    /// [restricts](crate::compliance::Compliance::restrictions) it.
     pub available: Balance,
     /// What is on the user chains, for refunds and payouts.
     pub float: Balance,

@@ -6,9 +6,8 @@
 //! | [`profiles`] | a customer's level and tags, and what it has paid and received in the day and month |
 //! | [`checks`] | applies the policies to a payment |
 //! | [`exchanges`] | applies them to both ends and to each leg of an exchange |
-//! | [`dealers`] | the keys under which quotes count |
 //! | [`fees`] | checks and books the fees that they demand |
-//! | [`orders`] | executes orders, and keeps them for ever |
+//! | [`legal_orders`] | executes orders, and keeps them for ever |
 //! | [`restrictions`] | applies the orders in force to payments and to the proxies of merchants |
 //! | [`read`] | the answers to queries |
 //!

@@ -2,8 +2,9 @@
 //!
 //! The database has them. Two kinds of files lead into it:
 //!
-//! - `old_files` are those of released programs. `take_over` follows their changes. Gateways with a
-//!   SQLite database each can share them, so they are kept up to date until there is PostgreSQL.
+//! - `compat::old_files` are those of released programs. `compat::take_over` follows their changes.
+//!   Gateways with a SQLite database each can share them, so they are kept up to date until
+//!   there is PostgreSQL.
 //! - `pending` has the names of accounts that were opened while the database did not take them.
 
 pub(crate) mod pending;
