@@ -60,8 +60,7 @@ impl Ledger {
             )
         };
         if let Some(key) = &key {
-            // Idempotency keys migrate with their slot, so only its present chain may answer for one.
-            // Until this chain learns of resharding (`has_moves`), no key can have migrated.
+            // Keys migrate with their slot. Once any slot has moved, check that this one is here.
             if self.core.shape.has_moves() {
                 self.core.check_slot(item.account)?;
             }
@@ -87,8 +86,7 @@ impl Ledger {
             let result = this.run_purpose(block, &context, &terms.purpose, fingerprint, is_proved);
             let receipt = result.unwrap_or_else(Receipt::from);
             // A malformed payment is refused before its slot is checked. Its key would hide the true
-            // one once that slot moves here. Protocol versions before 8 (`has_sealed_pages` is false)
-            // store the key anyway, and their blocks must replay unchanged.
+            // one once that slot moves here. Protocol versions before 8 (no sealed pages) store it anyway.
             let is_for_other_chain = !receipt.code.is_committed()
                 && this.core.rules.version.has_sealed_pages
                 && this.core.check_slot(item.account).is_err();
