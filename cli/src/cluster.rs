@@ -62,7 +62,7 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     let layout = Layout::new(root);
     let exists = layout.topology().is_file();
     if exists {
-        tracing::info!(dir = %root.display(), "exists: resuming it as it was created");
+        tracing::info!(dir = %root.display(), "resuming the existing cluster");
         if !arguments.engine.is_raft() {
             tracing::warn!("--engine changes no chain that exists: `chains engine` does that");
         }

@@ -88,7 +88,7 @@ impl Submission<'_> {
         lines.iter().filter(|_| self.format == Format::Table).for_each(|line| tell(line));
         reason.iter().for_each(|reason| tell(&format!("It would not be accepted: {reason}.")));
         tell(
-            "Nothing was submitted. A dry run does not check a merchant's funds, a quote, or what is left to capture or refund.",
+            "Nothing was submitted. A dry run does not check a merchant's funds, a quote, or what is left to capture, void or refund.",
         );
         Ok(if reason.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
