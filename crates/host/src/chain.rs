@@ -33,6 +33,7 @@ mod pulse;
 mod quotas;
 mod reads;
 mod report;
+mod round;
 mod shared_chain;
 mod signing;
 mod snapshots;
@@ -47,5 +48,6 @@ pub use input::{
 };
 pub use proof::ProofCapture;
 pub use published::{CertifiedView, Published, PublishedStatus};
+pub use round::Round;
 pub use signing::ChainKey;
 pub use snapshots::Snapshots;

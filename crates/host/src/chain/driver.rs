@@ -27,6 +27,7 @@ use super::input::{
 };
 use super::ledger_report::LedgerReporter;
 use super::published::{CertifiedView, Published};
+use super::round::Round;
 use super::signing::ChainKey;
 use super::snapshots::Snapshots;
 use crate::history::archive::ArchiveJob;
@@ -68,6 +69,7 @@ pub struct Queues {
 pub struct Outputs {
     /// For log writes that the chain makes itself.
     pub log: Arc<SharedLog>,
+    pub round: Arc<Round>,
     pub log_jobs: Sender<LogJob>,
     pub archive: Sender<ArchiveJob>,
     /// Each job gets a clone, through which it reports its completion to the chain.
@@ -124,7 +126,7 @@ pub(super) enum End {
     Fatal(Fatality),
     /// The log failed.
     Storage(StorageFault),
-    /// The thread of log or archive has ended. It reports the reason itself.
+    /// The log or the archive has failed. Another thread reports the reason.
     Gone,
 }
 
@@ -146,9 +148,7 @@ pub struct ChainDriver {
     /// A whole state that is being saved: its raft index and its header. It may be one that
     /// was received.
     pub(super) saving: Option<(u64, Header)>,
-    /// Whether an input is being handled inline, on its sender's thread instead of the chain's.
-    pub(super) is_inline_run: bool,
-    /// An effect that an inline run left to the chain's own thread.
+    /// An effect that an inline run left to a round or to the chain's own thread.
     pub(super) left_effect: Option<Effect>,
     /// Why an inline run could not go on.
     pub(super) ended: Option<End>,
@@ -207,7 +207,6 @@ impl ChainDriver {
             writes_under_way: 0,
             captures,
             saving: None,
-            is_inline_run: false,
             left_effect: None,
             ended: None,
             stop,

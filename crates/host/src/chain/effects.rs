@@ -15,7 +15,7 @@ use super::driver::{ChainDriver, End, PendingRequest};
 use super::input::{MessageRange, ReplySender};
 use crate::history::archive::ArchiveJob;
 use crate::history::archive::checkpoints::CheckpointJob;
-use crate::storage::log::{LogJob, SLOW_SYNC, SLOW_SYNC_INLINE};
+use crate::storage::log::{LogJob, SLOW_SYNC};
 
 /// Largest log write, in bytes of entries, that a chain makes itself instead of handing it to
 /// the log's thread. Also the largest input that runs inline. Anything larger takes longer than
@@ -140,14 +140,11 @@ impl ChainDriver {
     }
 
     /// Writes to the log at once if no input waits for this chain; else hands the write to
-    /// the log's thread. Writes of a chain stay in order: it makes none itself while the
-    /// log's thread still has one.
+    /// the log's thread.
     fn persist(&mut self, number: u64, write: LogWrite) -> Result<(), End> {
-        let is_free = self.writes_under_way == 0 && self.queues.are_empty();
-        let bytes: usize = write.entries.iter().map(|entry| entry.data.len()).sum();
-        let left = if is_free && bytes <= INLINE_BYTES_MAX {
-            let slow = if self.is_inline_run { SLOW_SYNC_INLINE } else { SLOW_SYNC };
-            self.outputs.log.try_write(write, slow).map_err(End::Storage)?
+        let left = if self.queues.are_empty() && self.may_bypass_log_thread(&write) {
+            let left = self.outputs.log.try_write(vec![write], SLOW_SYNC).map_err(End::Storage)?;
+            left.and_then(|mut it| it.pop())
         } else {
             Some(write)
         };
@@ -155,6 +152,16 @@ impl ChainDriver {
             self.replica.handle_persisted(number);
             return Ok(());
         };
+        self.queue_write(number, write)
+    }
+
+    /// Writes of a chain stay in order: it makes none itself while the log's thread still has one.
+    pub(super) fn may_bypass_log_thread(&self, write: &LogWrite) -> bool {
+        let bytes: usize = write.entries.iter().map(|entry| entry.data.len()).sum();
+        self.writes_under_way == 0 && bytes <= INLINE_BYTES_MAX
+    }
+
+    pub(super) fn queue_write(&mut self, number: u64, write: LogWrite) -> Result<(), End> {
         self.writes_under_way += 1;
         let done = self.outputs.completed.clone();
         self.outputs.log_jobs.send(LogJob { number, write, done }).map_err(|_| End::Gone)

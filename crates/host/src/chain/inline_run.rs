@@ -3,6 +3,7 @@
 
 use std::time::Instant;
 
+use tributary_replica::store::LogWrite;
 use tributary_replica::{Effect, Replica, Reply};
 use tributary_types::Encode as _;
 
@@ -11,6 +12,14 @@ use super::effects::{INLINE_BYTES_MAX, Progress};
 use super::input::{PeerInput, Request};
 use super::shared_chain::Input;
 use crate::node::stop::StopState;
+
+/// How far an inline run goes. It always stops at a log write, a read of the state, a snapshot or evidence.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// It also stops after a reply, and before a follower executes a block.
+    Awaited,
+    All,
+}
 
 impl ChainDriver {
     /// Whether this input may run inline: it is small, and the chain has nothing else to do
@@ -23,59 +32,102 @@ impl ChainDriver {
             }
             _ => false,
         };
+        is_small && self.progress == Progress::Idle && self.has_little_to_do()
+    }
+
+    fn has_little_to_do(&self) -> bool {
         let has_room = |used: usize, capacity: Option<usize>| {
             capacity.is_none_or(|capacity| used < capacity / 2)
         };
         let Outputs { archive, log_jobs, .. } = &self.outputs;
-        is_small
-            && self.progress == Progress::Idle
-            && self.ended.is_none()
+        self.is_running()
             && self.aligned_reads.is_empty()
-            && self.stop.state() == StopState::Running
             && self.queues.are_empty()
             && has_room(archive.len(), archive.capacity())
             && has_room(log_jobs.len(), log_jobs.capacity())
             && self.replica.is_at_rest(INLINE_BYTES_MAX)
     }
 
-    /// Runs an input inline, as far as others wait for its result. Returns whether the chain's
-    /// own thread has to go on from there.
-    pub(super) fn run_inline(&mut self, input: Input) -> bool {
-        self.is_inline_run = true;
+    fn is_running(&self) -> bool {
+        self.ended.is_none() && self.stop.state() == StopState::Running
+    }
+
+    /// Runs an input as far as others wait for its result.
+    pub(super) fn run_inline(&mut self, input: Input) {
         self.update_clock();
         match input {
             Input::Peer(input) => self.take_peer(input),
             Input::Request(request) => self.take_request(request),
         }
-        let carried_out = self.carry_out_awaited();
-        self.is_inline_run = false;
-        match carried_out {
-            Ok(progress) => self.progress = progress,
-            Err(end) => {
-                self.ended = Some(end);
-                return true;
-            }
-        }
-        self.publish();
-        self.progress == Progress::Busy || Instant::now() + self.max_wait() < self.wakes_at
+        self.advance_inline(Extent::Awaited);
     }
 
-    /// Carries out the effects that others wait for. These are left to the chain's own thread:
-    /// - a leader's own log write, since the followers write theirs meanwhile
-    /// - everything after a reply
-    /// - blocks that a follower has to execute
-    /// - reads of the state
-    /// - snapshots and evidence
-    fn carry_out_awaited(&mut self) -> Result<Progress, End> {
+    /// The small log write at which an inline run has stopped, with its number.
+    pub(super) fn left_write(&self) -> Option<(u64, LogWrite)> {
+        let Some(Effect::Persist(number, write)) = &self.left_effect else { return None };
+        (self.is_running() && self.may_bypass_log_thread(write)).then(|| (*number, write.clone()))
+    }
+
+    /// That write is durable.
+    pub(super) fn confirm_inline(&mut self, number: u64) {
+        self.left_effect = None;
+        self.replica.handle_persisted(number);
+        if self.has_little_to_do() {
+            self.advance_inline(Extent::Awaited);
+        }
+    }
+
+    /// Does the rest of the work if it is little. Returns whether the chain's thread can sleep on.
+    pub(super) fn try_finish(&mut self) -> bool {
+        if self.progress == Progress::Busy && self.has_little_to_do() {
+            // The log was busy or slow.
+            if let Some((number, write)) = self.left_write() {
+                self.left_effect = None;
+                self.ended = self.queue_write(number, write).err();
+            } else if self.left_effect.is_none() {
+                self.advance_inline(Extent::All);
+            }
+        }
+        !self.has_work_left()
+    }
+
+    /// Whether anything is due before the chain's thread wakes by itself.
+    pub(super) fn has_work_left(&self) -> bool {
+        self.ended.is_some()
+            || self.progress == Progress::Busy
+            || Instant::now() + self.max_wait() < self.wakes_at
+    }
+
+    fn advance_inline(&mut self, extent: Extent) {
+        match self.carry_out_inline(extent) {
+            Ok(progress) => {
+                self.progress = progress;
+                self.publish();
+            }
+            Err(end) => self.ended = Some(end),
+        }
+    }
+
+    fn carry_out_inline(&mut self, extent: Extent) -> Result<Progress, End> {
+        let is_awaited = extent == Extent::Awaited;
+        let must_stop = |replica: &Replica| {
+            replica.is_about_to_send_state()
+                || is_awaited && !replica.is_leader() && replica.is_about_to_execute()
+        };
         loop {
-            match self.replica.poll_effect_while(|replica| !takes_long(replica)) {
-                None if takes_long(&self.replica) => return Ok(Progress::Busy),
+            match self.replica.poll_effect_while(|replica| !must_stop(replica)) {
+                None if must_stop(&self.replica) => return Ok(Progress::Busy),
                 None => return Ok(Progress::Idle),
-                Some(effect) if self.needs_own_thread(&effect) => {
+                Some(
+                    effect @ (Effect::Persist(..)
+                    | Effect::SendSnapshot { .. }
+                    | Effect::Evidence(_)
+                    | Effect::Reply { reply: Reply::ReadReady, .. }),
+                ) => {
                     self.left_effect = Some(effect);
                     return Ok(Progress::Busy);
                 }
-                Some(effect @ Effect::Reply { .. }) => {
+                Some(effect @ Effect::Reply { .. }) if is_awaited => {
                     self.carry_out(effect)?;
                     return Ok(Progress::Busy);
                 }
@@ -83,20 +135,4 @@ impl ChainDriver {
             }
         }
     }
-
-    fn needs_own_thread(&self, effect: &Effect) -> bool {
-        match effect {
-            Effect::Persist(..) => self.replica.is_leader(),
-            Effect::SendSnapshot { .. }
-            | Effect::Evidence(_)
-            | Effect::Reply { reply: Reply::ReadReady, .. } => true,
-            _ => false,
-        }
-    }
-}
-
-/// Whether the replica's next step may take too long to run inline.
-fn takes_long(replica: &Replica) -> bool {
-    let executes = !replica.is_leader() && replica.is_about_to_execute();
-    executes || replica.is_about_to_send_state()
 }

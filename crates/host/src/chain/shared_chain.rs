@@ -8,13 +8,13 @@
 //!   the input inline. Otherwise the input goes into the queue of the chain's thread.
 //!
 //! An inline run goes only as far as others wait for it: until a leader's entry is on its way to
-//! the followers, until a follower's confirmation is on its way to the leader, until the callers
-//! have their receipts. Then it wakes the chain's thread, which does the rest.
+//! the followers, or until the callers have their receipts. A [round](super::round) then writes the
+//! log and does the rest, or wakes the chain's thread if that could take long.
 //!
 //! The reason is latency. Waking a thread takes half as long as a sync of the log. Without inline
 //! runs a single payment wakes six threads on its way through a leader and its followers.
 
-use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Select, Sender, TrySendError, bounded};
@@ -90,19 +90,30 @@ impl SharedChain {
 
     /// Runs an input inline, if the lock is free and the chain is idle; else gives the input
     /// back.
-    pub fn try_run_inline(&self, input: Input) -> Option<Input> {
-        let mut guard = match self.driver.try_lock() {
-            Ok(guard) => guard,
-            // If a thread panicked, the chain's own thread finds that too and ends the process.
-            Err(TryLockError::Poisoned(_) | TryLockError::WouldBlock) => return Some(input),
-        };
+    pub fn try_run_inline(self: &Arc<Self>, input: Input) -> Option<Input> {
+        let Some(mut guard) = self.try_lock() else { return Some(input) };
         let Some(driver) = guard.as_mut().filter(|driver| driver.is_free_for(&input)) else {
             return Some(input);
         };
-        if driver.run_inline(input) {
-            self.wake();
+        driver.run_inline(input);
+        if driver.has_work_left() && driver.outputs.round.join(Arc::clone(self)) {
+            driver.outputs.network.spawn(Arc::clone(&driver.outputs.round).run());
         }
         None
+    }
+
+    /// Does the work that an inline run has left, or wakes the chain's thread for it.
+    pub(super) fn finish_inline(&self) {
+        let is_done =
+            self.try_lock().is_some_and(|mut it| it.as_mut().is_none_or(ChainDriver::try_finish));
+        if !is_done {
+            self.wake();
+        }
+    }
+
+    /// If a thread panicked, the chain's own thread finds that too and ends the process.
+    pub(super) fn try_lock(&self) -> Option<MutexGuard<'_, Option<ChainDriver>>> {
+        self.driver.try_lock().ok()
     }
 
     fn wake(&self) {
@@ -145,8 +156,8 @@ mod tests {
 
     #[test]
     fn an_input_comes_back_without_a_chain_and_while_another_thread_drives_it() {
-        let shared_chain = SharedChain::default();
-        let comes_back = |shared_chain: &SharedChain| {
+        let shared_chain = Arc::default();
+        let comes_back = |shared_chain: &Arc<SharedChain>| {
             let back = shared_chain.try_run_inline(Input::Request(Request::CertificateWanted));
             matches!(back, Some(Input::Request(Request::CertificateWanted)))
         };

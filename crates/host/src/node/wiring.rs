@@ -87,6 +87,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         storage: Arc::new(storage),
         follower: TopologyFollower::new(links, &checked),
         chains: HostedChains::default(),
+        round: Arc::default(),
         log_jobs: log_sender,
         archive,
         refusals: Arc::default(),

@@ -6,7 +6,7 @@
 //! A chain that has nothing else to do writes to the log itself, if the lock is free
 //! ([`SharedLog::try_write`]). That saves the way to the log's thread and back. After a slow
 //! sync, chains leave their writes to the log's thread until a sync is fast again. Otherwise a
-//! leader that waits for its disk would send no heartbeats, and an inline run (`chain::inline_run`)
+//! leader that waits for its disk would send no heartbeats, and a round (`chain::round`)
 //! that waits for the disk would hold up the network of all chains.
 //!
 //! A write that fails ends the process: all that was acknowledged rests on this log.
@@ -26,7 +26,7 @@ pub const WRITES_PER_SYNC_MAX: usize = 256;
 /// A sync that takes longer is too slow for a chain's own thread. This is less than a tenth of
 /// the shortest election timeout.
 pub const SLOW_SYNC: Duration = Duration::from_millis(50);
-/// The same for an inline run (`chain::inline_run`).
+/// The same for the network thread (`chain::round`).
 pub const SLOW_SYNC_INLINE: Duration = Duration::from_millis(2);
 /// How often the log's size is measured.
 const SIZE_INTERVAL_MS: u64 = 1_000;
@@ -61,21 +61,19 @@ impl SharedLog {
     }
 
     /// Writes and syncs at once, if the lock is free and the last sync took no longer than
-    /// `slow`; else gives the write back.
+    /// `slow`; else gives the writes back.
     ///
     /// # Errors
     /// The [`StorageFault`]; the process must end.
     pub fn try_write(
         &self,
-        write: LogWrite,
+        writes: Vec<LogWrite>,
         slow: Duration,
-    ) -> Result<Option<LogWrite>, StorageFault> {
+    ) -> Result<Option<Vec<LogWrite>>, StorageFault> {
         match self.0.try_write() {
-            Ok(mut writer) if writer.last_sync <= slow => {
-                writer.write(vec![write], 0).map(|()| None)
-            }
+            Ok(mut writer) if writer.last_sync <= slow => writer.write(writes, 0).map(|()| None),
             // If the lock is poisoned, the thread that panicked ends the process.
-            Ok(_) | Err(TryLockError::WouldBlock | TryLockError::Poisoned(_)) => Ok(Some(write)),
+            Ok(_) | Err(TryLockError::WouldBlock | TryLockError::Poisoned(_)) => Ok(Some(writes)),
         }
     }
 
@@ -136,8 +134,8 @@ mod tests {
         SharedLog::new(Box::new(MemoryDisk::new().log()))
     }
 
-    fn write() -> LogWrite {
-        LogWrite { chain: ChainId::new(1), ..LogWrite::default() }
+    fn write() -> Vec<LogWrite> {
+        vec![LogWrite { chain: ChainId::new(1), ..LogWrite::default() }]
     }
 
     #[test]

@@ -15,7 +15,7 @@ use tributary_wire::witness::ReadPoint;
 
 use super::{Running, Stopped};
 use crate::chain::{
-    ChainDriver, ChainHandle, ChainKey, EvidenceFile, Outputs, Published, Queues, Snapshots,
+    ChainDriver, ChainHandle, ChainKey, EvidenceFile, Outputs, Published, Queues, Round, Snapshots,
 };
 use crate::error::StartError;
 use crate::history::archive::ArchiveJob;
@@ -46,6 +46,7 @@ pub struct ReplicaStarter {
     pub storage: Arc<Storage>,
     pub follower: TopologyFollower,
     pub chains: HostedChains,
+    pub round: Arc<Round>,
     pub log_jobs: Sender<LogJob>,
     pub archive: Sender<ArchiveJob>,
     pub refusals: Arc<Refusals>,
@@ -184,6 +185,7 @@ impl ReplicaStarter {
         let evidence = data_dir::evidence(&self.checked.config.data_dir, place.chain);
         let outputs = Outputs {
             log: Arc::clone(&self.storage.log),
+            round: Arc::clone(&self.round),
             log_jobs: self.log_jobs.clone(),
             archive: self.archive.clone(),
             completed,
