@@ -20,8 +20,8 @@
 use tributary_chain::Header;
 
 /// The first header in each span of this many milliseconds of block time is due. While blocks
-/// follow each other, a block waits at most this long for its certificate.
-pub const SIGNED_SPAN_MS: u64 = 50;
+/// follow each other, a block waits at most this long for a certificate that nobody asks for.
+pub const SIGNED_SPAN_MS: u64 = 200;
 /// Each header whose height is a multiple of this is due. That limits the number of headers in a
 /// proof between a block and the next signed header.
 pub const SIGNED_HEIGHTS: u64 = 32;

@@ -135,11 +135,11 @@ fn a_header_is_due_in_every_time_span_and_at_every_multiple_of_the_height_interv
     let at = |height, time| Header { time: TimeMs::new(time), ..header(height, 0) };
     let mut signed = Vec::new();
     for height in 1..=70 {
-        let header = at(height, 7 + 3 * height.min(20));
+        let header = at(height, 28 + 12 * height.min(20));
         signed.extend(votes.executed(&header, hash(&header)).vote.map(|own| own.height.get()));
     }
     assert_eq!(signed, [1, 15, SIGNED_HEIGHTS, 2 * SIGNED_HEIGHTS]);
-    let last = Header { channels_root: Hash::ZERO, ..at(71, 67) };
+    let last = Header { channels_root: Hash::ZERO, ..at(71, 268) };
     assert!(votes.executed(&last, hash(&last)).vote.is_some(), "its channels changed");
 }
 
