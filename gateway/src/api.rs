@@ -35,8 +35,7 @@ pub struct Api {
     pub(crate) names: Arc<Names>,
     /// Hashes of the ids and idempotency keys of single requests in flight.
     pub(crate) running: Mutex<HashSet<blake3::Hash>>,
-    pub(crate) plain: Joiner,
-    pub(crate) keyed: Joiner,
+    pub(crate) joiner: Joiner,
     pub(crate) capacity: Capacity,
     pub(crate) http2_requests: Arc<Semaphore>,
     pub(crate) newest: Newest,
@@ -60,7 +59,7 @@ pub struct Api {
 
 impl Api {
     pub(crate) fn new(client: Client, settings: &GatewaySettings) -> anyhow::Result<Arc<Self>> {
-        let (names, running, plain, keyed, newest, is_stopping) = Default::default();
+        let (names, running, joiner, newest, is_stopping) = Default::default();
         let database = crate::database::open(&client, settings)?;
         anyhow::ensure!(
             matches!(client.access(), tributary_client::Access::Institution(_))
@@ -90,8 +89,7 @@ impl Api {
             sessions: Sessions::new(settings.https.is_some()),
             names,
             running,
-            plain,
-            keyed,
+            joiner,
             capacity: Capacity::of_gateway(),
             http2_requests: Arc::new(Semaphore::new(HTTP2_REQUESTS_MAX)),
             newest,

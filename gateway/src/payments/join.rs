@@ -1,27 +1,29 @@
 //! Under load, single payments of different requests go to the router together.
 //!
-//! A batch costs the cluster a millisecond of CPU, whatever it contains. Joined payments get their
-//! results together, so only those of one chain are joined: a stalled chain delays no other.
+//! A block costs the cluster a millisecond of CPU, whatever it contains. Joined payments get their
+//! results together, so only those of one chain form a group. [`Groups`] decides when each goes.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+mod groups;
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tributary_client::{
     ChainId, Client, ItemError, ItemFailure, OnNoHeadroom, OutcomeCode, Request, ResultWithCause,
 };
 
-use crate::limits::{JOIN_TIME_EACH, JOIN_TIME_MAX};
+use self::groups::{Groups, Ticket};
 
-/// Collects payments into groups. Payments with terms and those without need separate joiners.
-#[derive(Default)]
-pub struct Joiner(Arc<Mutex<Groups>>);
+/// Collects payments into groups, and submits those.
+#[derive(Clone, Default)]
+pub struct Joiner(Arc<Mutex<Groups<GroupKey, Member>>>);
 
-/// The open groups, by chain and by their callers' timeout.
-type Groups = HashMap<(ChainId, Duration), Group>;
-type Group = (Vec<Request>, Vec<oneshot::Sender<ResultWithCause>>);
+/// What a group's payments share: their chain, their callers' timeout, and whether they have terms.
+type GroupKey = (ChainId, Duration, bool);
+type Member = (Request, oneshot::Sender<ResultWithCause>);
 
 impl Joiner {
     /// Adds a payment to its group. A separate task submits that, because any request can be cancelled.
@@ -29,22 +31,13 @@ impl Joiner {
         &self,
         client: &Client,
         item: Request,
-        in_flight: usize,
     ) -> impl Future<Output = ResultWithCause> + use<> {
-        let chain = client.chain_for(item.payment());
-        let (key, (sender, result)) = ((chain, client.deadline()), oneshot::channel());
-        let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (items, senders) = groups.entry(key).or_insert_with(|| {
-            let (groups, client) = (Arc::clone(&self.0), client.clone());
-            tokio::spawn(async move {
-                tokio::time::sleep(join_time(in_flight)).await;
-                let group = groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
-                submit_group(&client, group.unwrap_or_default()).await;
-            });
-            Group::default()
-        });
-        items.push(item);
-        senders.push(sender);
+        let key = (client.chain_for(item.payment()), client.deadline(), item.has_terms());
+        let (sender, result) = oneshot::channel();
+        let ticket = self.groups().add(key, (item, sender));
+        if let Some(ticket) = ticket {
+            tokio::spawn(self.clone().send(client.clone(), key, ticket));
+        }
         async {
             result.await.unwrap_or_else(|_| {
                 let last = "the gateway stops".to_owned();
@@ -52,14 +45,39 @@ impl Joiner {
             })
         }
     }
+
+    async fn send(self, client: Client, key: GroupKey, Ticket { turn, wait_max }: Ticket) {
+        // The group goes in either case.
+        _ = timeout(wait_max, turn).await;
+        let (items, senders): (Vec<_>, Vec<_>) = self.groups().take(&key).into_iter().unzip();
+        let (began, impatient) = (Instant::now(), client.on_no_headroom(OnNoHeadroom::Return));
+        let results = {
+            let mut results = pin!(impatient.submit_with_causes(&items));
+            // A stalled or distant chain must not keep the turn.
+            let in_time = timeout(wait_max, &mut results).await;
+            self.groups().end_turn(items.len(), in_time.is_ok());
+            match in_time {
+                Ok(results) => results,
+                Err(_) => results.await,
+            }
+        };
+        self.groups().answered(items.len());
+        answer(&client, began, items.into_iter().zip(senders).zip(results)).await;
+    }
+
+    fn groups(&self) -> MutexGuard<'_, Groups<GroupKey, Member>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// Payments that lack clearing headroom are retried separately, so that the others do not wait.
-async fn submit_group(client: &Client, (items, senders): Group) {
-    let began = Instant::now();
-    let results = client.on_no_headroom(OnNoHeadroom::Return).submit_with_causes(&items).await;
+async fn answer(
+    client: &Client,
+    began: Instant,
+    results: impl Iterator<Item = (Member, ResultWithCause)>,
+) {
     let (mut again, mut waiting) = (Vec::new(), Vec::new());
-    for ((item, sender), result) in items.into_iter().zip(senders).zip(results) {
+    for ((item, sender), result) in results {
         let code = result.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));
         if code == Some(OutcomeCode::NoHeadroom) {
             again.push(item);
@@ -74,13 +92,9 @@ async fn submit_group(client: &Client, (items, senders): Group) {
     }
     let client = client.with_deadline(client.deadline().saturating_sub(began.elapsed()));
     for ((sender, doubt), result) in
-        waiting.into_iter().zip(client.submit_with_causes(&again).await)
+        waiting.into_iter().zip(Box::pin(client.submit_with_causes(&again)).await)
     {
         // If the first attempt may still execute, no error of the second one says otherwise.
         _ = sender.send(result.map_err(|error| doubt.unwrap_or(error)));
     }
-}
-
-fn join_time(in_flight: usize) -> Duration {
-    JOIN_TIME_EACH.saturating_mul(u32::try_from(in_flight).unwrap_or(u32::MAX)).min(JOIN_TIME_MAX)
 }

@@ -21,7 +21,7 @@ use crate::access::caller::Caller;
 use crate::accounts::names::Names;
 use crate::accounts::parties::Side;
 use crate::api::Api;
-use crate::limits::{FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::limits::{FLOAT_WAIT_MAX, READS_AT_ONCE_MAX, WAIT_MIN};
 use crate::payments::payment::Payment;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
@@ -149,7 +149,7 @@ impl Submission {
 
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
         self.check_rights(caller)?;
-        let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
+        let (api, _running) = (&caller.api, Running::begin(&caller.api, &self)?);
         if self.texts.is_some() {
             Box::pin(texts::store(from_ref(&self), caller))
                 .await
@@ -159,9 +159,8 @@ impl Submission {
         // An older router or chain would refuse the whole group for one term that it does not know.
         let terms = self.request.terms();
         let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
-        let result = if running.count > JOIN_ABOVE && may_join {
-            let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
-            joiner.submit(&client, self.request.clone(), running.count).await
+        let result = if may_join {
+            api.joiner.submit(&client, self.request.clone()).await
         } else {
             Box::pin(submit(&client, &self.request, deadline, FLOAT_WAIT_MAX, WAIT_MIN)).await
         };
@@ -242,8 +241,6 @@ fn paid_now(result: &ResultWithCause) -> Option<&Outcome> {
 struct Running<'a> {
     api: &'a Api,
     hash: blake3::Hash,
-    /// How many single submissions were in flight when this one began, itself included.
-    count: usize,
 }
 
 impl<'a> Running<'a> {
@@ -260,7 +257,7 @@ impl<'a> Running<'a> {
         if !running.insert(hash) {
             return Err(submission.with_url(Code::StillRunning.because("repeat it in a moment")));
         }
-        Ok(Self { api, hash, count: running.len() })
+        Ok(Self { api, hash })
     }
 }
 
