@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tributary_client::{
-    Amount, AskError, Client, Key, OutcomeCode, PaymentId, Refundable, Request, ResultWithCause,
+    Amount, AskError, Client, HoldReport, Key, Leg, LookupError, OutcomeCode, PaymentId,
+    Refundable, Request, ResultWithCause, SPLIT_LEGS_MAX,
 };
 
 pub use self::prediction::{Checks, Prediction};
@@ -63,4 +64,29 @@ pub async fn prepare_refund(
         None => client.rest_to_refund(of, key, id).await?,
     };
     Ok(of.refund(amount, refunded_before))
+}
+
+/// Call this before the legs' merchants are looked up. The error is the broken rule.
+pub fn check_capture_leg_count(further_legs: usize) -> Result<(), String> {
+    match further_legs {
+        ..SPLIT_LEGS_MAX => Ok(()),
+        _ => Err(format!("a capture has at most {} further legs", SPLIT_LEGS_MAX - 1)),
+    }
+}
+
+/// Without `amount`, the hold's merchant gets what the legs leave. A retry under the same key or id
+/// then gets the amount of the first request.
+pub async fn prepare_capture(
+    client: &Client,
+    hold: &HoldReport,
+    amount: Option<Amount>,
+    legs: Vec<Leg>,
+    (key, id): (Option<Key>, Option<PaymentId>),
+) -> Result<Request, LookupError> {
+    let rest = legs.iter().try_fold(hold.remaining, |rest, leg| rest.checked_sub(leg.amount));
+    let amount = match amount {
+        Some(amount) => amount,
+        None => client.rest_to_capture(&hold.payment, rest.unwrap_or_default(), key, id).await?,
+    };
+    Ok(Request::capture_with_legs(&hold.payment, amount, legs))
 }

@@ -6,11 +6,12 @@ use axum::Json;
 use axum::response::Response;
 use serde::Deserialize;
 use tributary_client::{
-    AccountId, Amount, AssetCode, DocumentFingerprint, Leg, LookupError, PaymentDraft, PaymentId,
-    Request, SPLIT_LEGS_MAX,
+    AccountId, Amount, AssetCode, DocumentFingerprint, HoldReport, LookupError, PaymentDraft,
+    PaymentId, Request,
 };
 use tributary_database::index::HoldState;
 use tributary_database::texts::{Description, Metadata};
+use tributary_reports::actions::{check_capture_leg_count, prepare_capture};
 use tributary_reports::index::Index;
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -223,10 +224,11 @@ pub async fn capture_hold(
     caller.require(Scope::Pay)?;
     let request: NewCapture = body.object()?;
     let identity = Identity::new(request.id, key)?;
-    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
-    check_currency(&caller, request.currency, hold.asset).await?;
-    let legs = further_legs(&caller, hold.credit, request.legs.unwrap_or_default()).await?;
-    let capture = Request::capture_with_legs(&hold, request.amount, legs.clone());
+    let hold = find_hold(&caller, id, optional_customer(&caller, query.customer).await?).await?;
+    check_currency(&caller, request.currency, hold.payment.asset).await?;
+    let legs = request.legs.unwrap_or_default();
+    let capture = checked_capture(&caller, &hold, request.amount, legs).await?;
+    let legs: Vec<_> = capture.legs().skip(1).collect();
     let capture = Submission::new(capture, request.currency, identity)
         .with_document(request.document)
         .with_texts(None, request.description.as_ref(), request.metadata.as_ref());
@@ -234,23 +236,22 @@ pub async fn capture_hold(
     // A repetition has the id of the first request.
     let shown = (1..).zip(&legs).map(|(number, leg)| OtherLeg {
         id: paid.id.leg(number),
-        payee: leg.merchant,
+        payee: leg.credit,
         amount: leg.amount,
     });
     let other_legs = (!legs.is_empty()).then(|| shown.collect());
     Ok(Payment { other_legs, ..paid }.submitted())
 }
 
-async fn further_legs(
+async fn checked_capture(
     caller: &Caller,
-    merchant: AccountId,
+    hold: &HoldReport,
+    amount: Amount,
     given: Vec<NewLeg>,
-) -> Result<Vec<Leg>, Problem> {
-    if given.len() >= SPLIT_LEGS_MAX {
-        let rule = format!("a capture has at most {} further legs", SPLIT_LEGS_MAX - 1);
-        return Err(Code::InvalidRequest.because(rule).at("legs"));
-    }
-    let legs = find_legs(caller, given).await?;
+) -> Result<Request, Problem> {
+    check_capture_leg_count(given.len())
+        .map_err(|rule| Code::InvalidRequest.because(rule).at("legs"))?;
+    let (merchant, legs) = (hold.payment.credit, find_legs(caller, given).await?);
     for (index, leg) in legs.iter().enumerate() {
         let rule = if leg.merchant == merchant {
             "the hold's merchant gets `amount`: `legs` are for other merchants"
@@ -261,7 +262,8 @@ async fn further_legs(
         };
         return Err(Code::InvalidRequest.because(rule).at(format!("legs[{index}].payee")));
     }
-    Ok(legs)
+    let (client, no_answer) = (caller.client(), |error| unanswered(Code::NoAnswer, &error));
+    prepare_capture(&client, hold, Some(amount), legs, (None, None)).await.map_err(no_answer)
 }
 
 /// Release the rest of a hold
@@ -279,8 +281,8 @@ pub async fn void_hold(
 ) -> Result<Response, Problem> {
     caller.require(Scope::Pay)?;
     let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
-    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
-    Ok(send(&caller, Request::void(&hold), identity).await?.submitted())
+    let hold = find_hold(&caller, id, optional_customer(&caller, query.customer).await?).await?;
+    Ok(send(&caller, Request::void(&hold.payment), identity).await?.submitted())
 }
 
 impl Caller {
@@ -293,10 +295,9 @@ impl Caller {
         key: &str,
     ) -> Result<Payment, Problem> {
         self.require(Scope::Pay)?;
-        let hold = held_payment(self, hold, customer).await?;
+        let hold = find_hold(self, hold, customer).await?;
         let legs = legs.iter().map(|&(merchant, amount)| NewLeg::to(merchant, amount)).collect();
-        let legs = further_legs(self, hold.credit, legs).await?;
-        let capture = Request::capture_with_legs(&hold, amount, legs);
+        let capture = checked_capture(self, &hold, amount, legs).await?;
         send(self, capture, Identity::new(None, Some(checked_text(key, "key")?))?).await
     }
 
@@ -307,7 +308,7 @@ impl Caller {
         key: &str,
     ) -> Result<Payment, Problem> {
         self.require(Scope::Pay)?;
-        let void = Request::void(&held_payment(self, hold, customer).await?);
+        let void = Request::void(&find_hold(self, hold, customer).await?.payment);
         send(self, void, Identity::new(None, Some(checked_text(key, "key")?))?).await
     }
 }
@@ -317,13 +318,13 @@ async fn send(caller: &Caller, request: Request, identity: Identity) -> Result<P
     Submission::new(request, currency, identity).send(caller).await
 }
 
-async fn held_payment(
+async fn find_hold(
     caller: &Caller,
     id: PaymentId,
     customer: Option<AccountId>,
-) -> Result<tributary_client::Payment, Problem> {
+) -> Result<HoldReport, Problem> {
     match caller.client().find_hold(id, customer).await {
-        Ok(hold) => Ok(hold.payment),
+        Ok(hold) => Ok(hold),
         Err(error) => Err(lookup_problem(caller, Code::UnknownPayment, error, customer).await),
     }
 }

@@ -4,13 +4,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{
-    AccountClass, AmountText, Client, HoldReport, PaymentDraft, Request, SPLIT_LEGS_MAX,
-};
+use tributary_client::{AccountClass, AmountText, Client, HoldReport, PaymentDraft, Request};
 use tributary_database::index::HoldState;
+use tributary_reports::actions::{check_capture_leg_count, prepare_capture};
 use tributary_reports::index::Index;
 
 use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
@@ -114,24 +113,21 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
             held.await
         }
         HoldCommand::Capture { hold, amount, legs, options } => {
-            let rule = format!("a capture has at most {} further legs", SPLIT_LEGS_MAX - 1);
-            ensure!(legs.len() < SPLIT_LEGS_MAX, WrongUsage(rule));
+            check_capture_leg_count(legs.len()).map_err(WrongUsage)?;
             let captured = submission(options).run(async |client| {
-                let HoldReport { payment, remaining, .. } = find(client, root, hold).await?;
+                let hold @ HoldReport { payment, remaining, .. } = find(client, root, hold).await?;
                 let (legs, payees) = find_legs(client, root, legs, payment.asset).await?;
-                let rest =
-                    legs.iter().try_fold(remaining, |rest, leg| rest.checked_sub(leg.amount));
-                let rest = rest.unwrap_or_default();
-                let is_for_rest = amount.is_none();
                 let amount = match amount {
-                    Some(text) => commands::amount(client, text, payment.asset).await?,
-                    None => client.rest_to_capture(&payment, rest, options.key, options.id).await?,
+                    Some(text) => Some(commands::amount(client, text, payment.asset).await?),
+                    None => None,
                 };
-                let capture = Request::capture_with_legs(&payment, amount, legs);
+                let capture =
+                    prepare_capture(client, &hold, amount, legs, (options.key, options.id)).await?;
+                let is_whole = amount.is_none() && capture.payment().amount == payment.amount;
                 let mut labels = HurriedLabels::new(client, root);
                 let mut prepared = Prepared::labelled(&mut labels, capture).await;
                 prepared.payees.extend(payees);
-                prepared.rest = (is_for_rest && amount == payment.amount).then_some(remaining);
+                prepared.rest = is_whole.then_some(remaining);
                 Ok(prepared)
             });
             captured.await
