@@ -10,6 +10,7 @@
 
 pub(crate) mod model;
 pub(crate) mod secrets;
+mod shown;
 pub(crate) mod store;
 
 mod copies;
@@ -43,6 +44,7 @@ use self::directory::Directory;
 pub use self::makers::{Summary, end_of_key, of_key};
 use self::model::Stored;
 use self::sender::Sender;
+pub use self::shown::Webhook;
 use self::store::{Change, ChangeLock, Store};
 pub use self::take_over::{Moved, move_to};
 use crate::api::Api;

@@ -4,12 +4,11 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Subcommand;
-use serde_json::{Value, from_str, from_value, json};
-use tributary_database::webhooks::WebhookRow;
+use serde_json::{Value, to_value};
+use tributary_gateway::webhooks::Webhook;
 
 use crate::cluster::layout::Layout;
 use crate::output::{Format, Rows, print_all_or_one};
-use crate::times::iso;
 
 const COLUMNS: &[&str] = &["id", "url", "status", "failures", "created"];
 
@@ -36,37 +35,13 @@ pub async fn run(root: &Path, command: WebhooksCommand, format: Format) -> Resul
     all.dedup_by(|a, b| a.id == b.id);
     let (mut rows, mut documents) = (Rows::new(COLUMNS), Vec::new());
     for row in &all {
-        let shown = document(row).with_context(|| format!("cannot read webhook {}", row.id))?;
+        let shown =
+            Webhook::from_row(row).with_context(|| format!("cannot read webhook {}", row.id))?;
+        let shown = to_value(shown)?;
         let text = |it: &Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
         rows.push(COLUMNS.iter().map(|it| text(&shown[it])).collect());
         documents.push(shown);
     }
     let wanted = if let WebhooksCommand::Show { id } = command { Some(id) } else { None };
     print_all_or_one(format, rows, &documents, &["id"], wanted)
-}
-
-/// The fields have the names of `GET /v1/webhooks`. They are picked one by one, because the stored
-/// definition contains secrets.
-fn document(row: &WebhookRow) -> Result<Value> {
-    let (definition, progress): (Value, Value) =
-        (from_str(&row.definition)?, from_str(&row.progress)?);
-    let status = match (progress["is_disabled"] == true, progress["failures"] == 0) {
-        (true, _) => "disabled",
-        (false, true) => "active",
-        (false, false) => "failing",
-    };
-    let mut shown = json!({
-        "id": row.id,
-        "status": status,
-        "failures": progress["failures"],
-        "cursor": progress["cursor"],
-        "created": iso(from_value(definition["created"].clone())?),
-        "created_by": definition["maker"],
-        "account": definition["filter"]["account"],
-        "chain": definition["filter"]["chain"],
-    });
-    for field in ["url", "types", "topics", "clearing", "alerts", "batch_size"] {
-        shown[field] = definition[field].clone();
-    }
-    Ok(shown)
 }

@@ -3,7 +3,6 @@
 mod create;
 mod replay;
 mod rotate;
-mod shown;
 mod test_event;
 
 use std::sync::Arc;
@@ -17,7 +16,6 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use self::shown::Webhook;
 use super::lists::page_limit;
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
@@ -28,7 +26,7 @@ use crate::problem::catalogue::Code;
 use crate::server::input::{KeyHeader, Nothing, Query, Segment};
 use crate::webhooks::model::{Delivery, KeyUse};
 use crate::webhooks::store::no_such_webhook;
-use crate::webhooks::{Webhooks, unavailable};
+use crate::webhooks::{Webhook, Webhooks, unavailable};
 
 #[derive(Serialize, ToSchema)]
 pub struct WebhookList {

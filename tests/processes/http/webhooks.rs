@@ -117,9 +117,7 @@ fn a_webhook_repeats_stops_and_replays_and_reaches_only_allowed_addresses() {
     api.get(&path).is(200, &json!({"status": "disabled", "secret": null}));
     let shown = || cluster.json(&["webhooks", "show", &created.field("id")]);
     wait_until("the command line shows it", WAIT, || shown()["status"] == "disabled");
-    for (field, value) in shown().as_object().unwrap() {
-        assert_eq!(*value, api.get(&path).json[field], "{field}");
-    }
+    assert_eq!(shown(), api.get(&path).json);
     assert_eq!(cluster.json(&["webhooks", "list"]), json!([shown()]));
     let log = attempts(&api);
     let statuses: Vec<_> = log.as_array().unwrap().iter().map(|it| &it["status"]).collect();

@@ -7,7 +7,6 @@ use tributary_client::messages::{TOPICS_MAX, Topic};
 use tributary_client::{ChainId, EventFilter, wall_clock};
 use utoipa::ToSchema;
 
-use super::shown::Webhook;
 use super::{OptionalKey, key_reused, key_use, may_see_secret_again, webhooks};
 use crate::access::caller::Caller;
 use crate::accounts::Account;
@@ -22,7 +21,7 @@ use crate::webhooks::batch::BATCH_EVENTS_MAX;
 use crate::webhooks::model::{Definition, Source, Stored, WebhookMaker, new_id};
 use crate::webhooks::selection::checked_types;
 use crate::webhooks::store::Change;
-use crate::webhooks::{blocking, sender, unavailable};
+use crate::webhooks::{Webhook, blocking, sender, unavailable};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

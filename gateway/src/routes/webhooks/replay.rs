@@ -5,7 +5,6 @@ use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::shown::Webhook;
 use super::{OptionalKey, key_reused, key_use, webhooks};
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
@@ -16,6 +15,7 @@ use crate::problem::catalogue::Code;
 use crate::routes::events::Start;
 use crate::routes::webhook_start::WebhookStart;
 use crate::server::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment};
+use crate::webhooks::Webhook;
 use crate::webhooks::store::Change;
 
 /// Give one of the two.

@@ -6,13 +6,13 @@ use serde::Deserialize;
 use tributary_client::wall_clock;
 use utoipa::ToSchema;
 
-use super::shown::Webhook;
 use super::{OptionalKey, key_reused, key_use, may_see_secret_again, webhooks};
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::server::input::{KeyHeader, Nothing, OptionalBody, Query, Segment};
+use crate::webhooks::Webhook;
 use crate::webhooks::model::{KeyUse, Stored};
 use crate::webhooks::secrets::OVERLAP_SECONDS_DEFAULT;
 use crate::webhooks::store::Change;

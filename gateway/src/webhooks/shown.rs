@@ -1,12 +1,13 @@
-//! A webhook as the API shows it.
+//! A webhook as the API and the command line show it.
 
 use serde::Serialize;
 use tributary_client::messages::Topic;
 use tributary_client::{AccountId, ChainId, wall_clock};
+use tributary_database::webhooks::WebhookRow;
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
 
-use crate::webhooks::model::{Progress, Stored, WebhookMaker};
+use super::model::{Progress, Stored, WebhookMaker};
 
 #[derive(Serialize, ToSchema)]
 pub struct Webhook {
@@ -66,7 +67,12 @@ enum WebhookStatus {
 }
 
 impl Webhook {
-    pub fn new(stored: Stored, shows_secret: bool) -> Self {
+    /// Leaves out the secret.
+    pub fn from_row(row: &WebhookRow) -> anyhow::Result<Self> {
+        Ok(Self::new(Stored::from_row(row)?, false))
+    }
+
+    pub(crate) fn new(stored: Stored, shows_secret: bool) -> Self {
         let Stored { id, definition: webhook, progress, .. } = stored;
         let old_secrets_until = webhook.overlaps(wall_clock()).map(|it| it.until).max().map(iso);
         let status = match progress {
