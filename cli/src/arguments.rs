@@ -170,7 +170,7 @@ pub enum UserCommand {
     /// Reserve money, then capture or release it.
     #[command(subcommand)]
     Holds(HoldCommand),
-    /// Show or refund all legs of a split or capture.
+    /// List, show or refund the legs of splits and captures.
     #[command(subcommand)]
     Splits(SplitCommand),
     /// Request and track withdrawals to a bank.

@@ -145,6 +145,11 @@ fn the_commands_do_the_same(cluster: &Cluster) {
         0,
         &["shop already_refunded", "platform refunded"],
     );
+    cluster.says("index update", 0, &[]);
+    let listed = cluster.json(&["splits", "list", "--limit", "1"]);
+    let leg = &listed["payments"][0];
+    assert_eq!(json!([leg["belongs_to"], leg["payer"], leg["amount"]]), json!([id, "ann", "50"]));
+    assert_eq!(json!([listed["payments"][1], listed["has_more"]]), json!([null, true]));
 }
 
 fn keys_refund_only_what_they_may(api: &mut Api, cluster: &Cluster) {

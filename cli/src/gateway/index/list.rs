@@ -7,7 +7,7 @@ use clap::{Args, value_parser};
 use serde::de::DeserializeOwned;
 use serde::de::value::{Error as WordError, StrDeserializer};
 use serde_json::{Value, json};
-use tributary_client::{Client, PaymentKind};
+use tributary_client::{Client, Link, PaymentKind};
 use tributary_database::index::{Entry, Filter, HoldState, Status};
 use tributary_database::texts::parse_pair;
 use tributary_reports::index::{Index, references_of};
@@ -45,6 +45,7 @@ const COLUMNS: &[&str] = &[
 ];
 const PAYMENT_TABLE: &[&str] =
     &["time", "movement", "status", "amount", "payer", "payee", "reference", "id"];
+const LEG_TABLE: &[&str] = &["time", "amount", "payer", "payee", "reference", "belongs_to"];
 const HOLD_TABLE: &[&str] =
     &["until", "state", "amount", "captured", "released", "payer", "payee", "reference", "id"];
 
@@ -61,9 +62,11 @@ pub struct ListArguments {
     hold_state: Option<HoldState>,
     #[command(flatten)]
     search: Search,
+    #[arg(skip)]
+    has_only_legs: bool,
 }
 
-/// The options that `payments list` and `holds list` share.
+/// The options that `payments list`, `holds list` and `splits list` share.
 #[derive(Debug, Clone, Args)]
 pub struct Search {
     /// Only those of this customer.
@@ -89,12 +92,20 @@ pub async fn run(root: &Path, arguments: &ListArguments, format: Format) -> Resu
     let (client, database) = (connect(root).await?, crate::database::open(root)?);
     let (filter, index) = (arguments.filter(&client, root).await?, Index::new(&client, &database));
     let has_holds = filter.hold_state.is_some() || filter.status == Some(Status::Held);
-    let mut rows = Rows::new(COLUMNS).in_table(if has_holds { HOLD_TABLE } else { PAYMENT_TABLE });
+    let table = if arguments.has_only_legs { LEG_TABLE } else { PAYMENT_TABLE };
+    let mut rows = Rows::new(COLUMNS).in_table(if has_holds { HOLD_TABLE } else { table });
     let (mut labels, mut documents, mut cursor) = (labels(&client, root), Vec::new(), None);
     let (mut coverage, limit) = (index.coverage().await?, arguments.search.limit as usize);
-    loop {
-        let count = PAGE_ENTRIES.min(limit - documents.len());
-        let page = index.list(&filter, &arguments.search.metadata, cursor, count).await?;
+    let has_more = loop {
+        let lacking = limit - documents.len();
+        let count = if arguments.has_only_legs { PAGE_ENTRIES } else { PAGE_ENTRIES.min(lacking) };
+        let mut page = index.list(&filter, &arguments.search.metadata, cursor, count).await?;
+        // The index has no term for legs, so they are picked from whole pages.
+        if arguments.has_only_legs {
+            page.entries.retain(|it| matches!(it.receipt.link(), Some(Link::LegOf(_))));
+        }
+        let is_cut = page.entries.len() > lacking;
+        page.entries.truncate(lacking);
         let payments: Vec<_> = page.entries.iter().map(|it| it.payment).collect();
         let accounts: Vec<_> = payments.iter().flat_map(|it| [it.debit, it.credit]).collect();
         labels.prefetch(&accounts).await;
@@ -110,10 +121,10 @@ pub async fn run(root: &Path, arguments: &ListArguments, format: Format) -> Resu
         }
         (cursor, coverage.since) = (page.next, page.coverage.since);
         if cursor.is_none() || documents.len() >= limit {
-            break;
+            break is_cut || cursor.is_some();
         }
-    }
-    let (since, until, has_more) = (iso(coverage.since), iso(coverage.until), cursor.is_some());
+    };
+    let (since, until) = (iso(coverage.since), iso(coverage.until));
     let index = json!({"since": since, "until": until});
     print(format, &rows, &json!({"payments": documents, "has_more": has_more, "index": index}))?;
     let more = if has_more { " There can be more rows: raise --limit, or give --to." } else { "" };
@@ -135,7 +146,11 @@ impl Search {
 
 impl ListArguments {
     pub const fn of_holds(state: HoldState, search: Search) -> Self {
-        Self { kind: None, status: None, hold_state: Some(state), search }
+        Self { kind: None, status: None, hold_state: Some(state), search, has_only_legs: false }
+    }
+
+    pub const fn of_splits(search: Search) -> Self {
+        Self { kind: None, status: None, hold_state: None, search, has_only_legs: true }
     }
 
     async fn filter(&self, client: &Client, root: &Path) -> Result<Filter> {

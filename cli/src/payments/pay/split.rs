@@ -1,4 +1,4 @@
-//! `splits`: shows or refunds all legs of a split or capture.
+//! `splits`: lists, shows or refunds all legs of a split or capture.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -14,11 +14,17 @@ use crate::accounts::names::HurriedLabels;
 use crate::commands::currency;
 use crate::connect::connect;
 use crate::exit::{OutcomeUnknown, UNKNOWN, is_unanswered, tell};
+use crate::gateway::index::list::{self, ListArguments, Search};
 use crate::output::{Format, Rows, cells, print};
 use crate::payments::texts::TextOptions;
 
 #[derive(Debug, Subcommand)]
 pub enum SplitCommand {
+    /// List the legs of splits and the further legs of captures, newest first.
+    ///
+    /// `belongs_to` is the id for `splits show`. It searches all payments in the index that match the
+    /// options, so give an account or a period if splits are rare.
+    List(Search),
     /// Show the legs, their total, and what is refunded of each.
     Show(Earlier),
     /// Refund what is left of every leg. A retry pays no leg twice, and tries the failed ones again.
@@ -41,6 +47,10 @@ struct LegResult {
 
 pub async fn run(root: &Path, command: &SplitCommand, format: Format) -> Result<ExitCode> {
     match command {
+        SplitCommand::List(search) => {
+            let arguments = ListArguments::of_splits(search.clone());
+            list::run(root, &arguments, format).await.map(|()| ExitCode::SUCCESS)
+        }
         SplitCommand::Show(id) => show(root, id, format).await.map(|()| ExitCode::SUCCESS),
         SplitCommand::Refund { id, texts } => match refund(root, id, texts, format).await {
             Err(error) if is_unanswered(&error) => {
