@@ -42,7 +42,7 @@ impl Order {
         let (action, command, effect, validator) = match kind {
             "join" => (
                 AdminAction::ChangeShape(ShapeChange::CancelChain(chain(number)?)),
-                "chain cancel",
+                "chains cancel",
                 "The chain is given up for good. It never had money. Stop its nodes afterwards.",
                 None,
             ),
@@ -59,7 +59,7 @@ impl Order {
                 let order = ValidatorOrder::Abort(changed.ok_or_else(ended)?);
                 (
                     AdminAction::ChangeValidators(ChangeValidators { chain, order }),
-                    "validator abort --chain",
+                    "validators abort --chain",
                     "The chain keeps the validators that it has.",
                     changed,
                 )

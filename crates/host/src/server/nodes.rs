@@ -27,7 +27,7 @@ impl Server {
 
     pub(super) fn validator_key(&self, place: ReplicaPlace) -> Result<NodeReply, NodeError> {
         let in_devices = "this node's keys are in devices, so it derives none: set its `validator_seed`, \
-            or make the key yourself and give it by --key";
+            or make the key yourself and give it by --public-key";
         let key = self
             .keys
             .offered(&self.name, place)

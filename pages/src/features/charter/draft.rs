@@ -128,8 +128,8 @@ async fn validators(visit: &Visit) -> Outcome<Draft> {
     let chain = ChainId::new(required(visit, "chain")?);
     let (key, remove) = (visit.parsed::<PublicKey>("joins")?, visit.parsed::<u16>("leaves")?);
     let verb = match (key, remove) {
-        (Some(key), Some(number)) => format!("replace {number} --key {key}"),
-        (Some(key), None) => format!("add --key {key}"),
+        (Some(key), Some(number)) => format!("replace {number} --public-key {key}"),
+        (Some(key), None) => format!("add --public-key {key}"),
         (None, Some(number)) => format!("remove {number}"),
         (None, None) => {
             return Err(Failure::wrong("Name a validator that joins, one that leaves, or both."));
@@ -155,7 +155,7 @@ async fn validators(visit: &Visit) -> Outcome<Draft> {
     let order = ValidatorOrder::Change(ValidatorChange { add, remove });
     Ok(Draft {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
-        command: format!("validator {verb} --chain {chain}"),
+        command: format!("validators {verb} --chain {chain}"),
         warnings: vec![plan(&engine, &now, joining, remove)],
     })
 }

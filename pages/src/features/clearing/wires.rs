@@ -34,8 +34,10 @@ pub async fn page(visit: Visit) -> Outcome {
             key.unwrap_or_else(cell::none),
         ]);
     }
-    let command =
-        format!("tributary clearing cover MEMBER --add AMOUNT --currency {} --key KEY", asset.code);
+    let command = format!(
+        "tributary clearing cover MEMBER --add AMOUNT --currency {} --wire-reference TEXT",
+        asset.code
+    );
     let content = html! {
         (table.or(html! { "There is no wire here. The agent confirms cover with " (cell::command(&command)) }))
         @if journal.next > 0 { p.more { a href=(visit.with("before", journal.next)) { "Older entries" } } }

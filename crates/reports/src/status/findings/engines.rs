@@ -30,7 +30,7 @@ pub fn of(view: &ChainView) -> Vec<Finding> {
     }));
     if engine.awaits_bft {
         let text = format!(
-            "chain {chain} switches to bft as soon as all its validators are ready. `tributary chain \
+            "chain {chain} switches to bft as soon as all its validators are ready. `tributary chains \
              engine {chain} raft` withdraws the order."
         );
         findings.push(Finding::warning(format!("switch {chain}"), text));

@@ -26,7 +26,7 @@ fn of_institution(institution: &InstitutionView) -> Option<Finding> {
     let text = match &institution.name {
         None => format!(
             "institution {id} cannot pay: it is not registered. An operator must run `tributary \
-             institutions add NAME --key KEY`."
+             institutions add NAME --public-key KEY`."
         ),
         Some(name) if institution.keys.is_empty() && !institution.has_left => format!(
             "institution {name} cannot pay: its last signing key is revoked. An operator must run \

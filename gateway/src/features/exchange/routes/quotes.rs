@@ -323,7 +323,7 @@ async fn offer(caller: &Caller, request: &QuoteRequest) -> Result<Offer, Problem
                 let (book, problem) = (market.book().await, Code::NoQuote.because(error));
                 Err(match book.is_ok_and(|it| it.dealers.is_empty() && it.silent.is_empty()) {
                     true => problem
-                        .and("no dealer is registered yet: see `tributary dealer --help`")
+                        .and("no dealer is registered yet: see `tributary dealers --help`")
                         .and(NEEDS_RULES),
                     false => problem.and("/v1/rates has each dealer's pairs and largest amounts"),
                 })
