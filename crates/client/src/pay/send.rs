@@ -83,7 +83,7 @@ impl Client {
             Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
             Err(ItemError::Refused(reason)) => {
                 let Ok(Ok(report)) = timeout_at(deadline, self.plain_status(payment)).await else {
-                    return Err(unknown(format!("its status cannot be read, after: {reason}")));
+                    return Err(unknown_after_refusal(id, &reason));
                 };
                 let earlier = report.verdict.outcome().map(replay);
                 earlier.ok_or(PayError::not_submitted(id, reason))?
@@ -113,10 +113,13 @@ impl Client {
         if let Err(ItemError::Unanswered { last, .. }) = last {
             return Err(unknown(last));
         }
-        let (id, first) = timeout_at(deadline, self.first_submission(request, last))
+        let (id, first) = timeout_at(deadline, self.first_submission(request, last.clone()))
             .await
             .map_err(|_| unknown("the chain did not tell its first outcome in time".to_owned()))?
-            .map_err(|error| unknown(error.to_string()))?;
+            .map_err(|error| match last {
+                Err(ItemError::Refused(reason)) => unknown_after_refusal(id, &reason),
+                _ => unknown(error.to_string()),
+            })?;
         let outcome = first.map_err(|error| PayError::not_submitted(id, error.to_string()))?;
         if outcome.receipt.code.is_hold_or_void() {
             return Ok(Done { id, outcome });
@@ -159,8 +162,10 @@ impl Client {
                 || it.code == OutcomeCode::FromFuture && request.terms().key.is_some()
         }) {
             let report = match self.status_with_terms(request).await {
-                // The refusal of the submission says best what is wrong.
-                Err(AskError::Refused(_) | AskError::Denied(_)) if last.is_err() => {
+                // A malformed request cannot have executed earlier either.
+                Err(AskError::Refused(_) | AskError::Denied(_))
+                    if matches!(last, Err(ItemError::Malformed { .. })) =>
+                {
                     return Ok((payment.id, last));
                 }
                 report => report?,
@@ -183,8 +188,7 @@ impl Client {
         if kept.is_some_and(|kept| kept.position.is_none())
             && let Some(first) = self.status_with_terms(request).await?.verdict.outcome()
         {
-            let receipt = Receipt::repeating(first.receipt.code, first.position);
-            return Ok((id, Ok(Outcome { receipt, ..replay(first) })));
+            return Ok((id, Ok(replay(first))));
         }
         Ok((id, last))
     }
@@ -259,13 +263,15 @@ fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
     !is_remembered(code) && !matches!(code, OutcomeCode::FromFuture | OutcomeCode::IdReused)
 }
 
-/// Presents an earlier outcome as a replay. A refusal keeps its receipt, which tells the reason.
+/// Presents an earlier outcome as a replay, as a chain does. A refusal loses its outdated balance.
 fn replay(first: &LocatedOutcome) -> Outcome {
-    let receipt = match first.receipt.code {
-        code if code.is_refused() => first.receipt,
-        code => Receipt::repeating(code, first.position),
-    };
+    let receipt = Receipt::repeating(first.receipt.code, first.position);
     Outcome { chain: first.chain, position: first.position, receipt }
+}
+
+/// This submission was refused, but an earlier one may have paid.
+fn unknown_after_refusal(id: PaymentId, reason: &str) -> PayError {
+    PayError::Unknown { id, reason: format!("its status cannot be read, after: {reason}") }
 }
 
 const fn id_reused() -> Receipt {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tributary_client::{
-    Amount, Outcome, OutcomeCode, PayError, Payment, Position, Receipt, TimeMs,
+    Amount, Outcome, OutcomeCode, PayError, Payment, Position, Receipt, Request, TimeMs,
 };
 use tributary_wire::query::{AnswerValue, PaymentFound};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
@@ -56,7 +56,11 @@ async fn check(submission: OutcomeCode, chains: Chains, expected: &str) {
     }
     let result = match client.send(draft).await {
         Ok(_) => "paid",
-        Err(PayError::Refused { code, .. }) => code.as_str(),
+        Err(PayError::Refused { code, outcome, .. }) => {
+            let is_earlier = submission == OutcomeCode::Expired && code != submission;
+            assert_eq!(outcome.receipt.replay, is_earlier, "{submission}, {chains:?}");
+            code.as_str()
+        }
         Err(PayError::Pending { .. }) => "pending",
         Err(PayError::Unknown { .. }) => "unknown",
         Err(PayError::NotAccepted { .. }) => "not accepted",
@@ -69,8 +73,11 @@ async fn a_router_that_refuses_everything_leaves_an_earlier_submission_unknown()
     let setup = Setup::new();
     let refused = RouterReply::Error(RouterError::Refused("no".to_owned()));
     let (listener, _) = setup.router(move |_| Some(refused.clone()));
-    let result = setup.client(&[&listener]).await.send(draft(0)).await;
-    assert!(matches!(result, Err(PayError::Unknown { .. })), "{result:?}");
+    let client = setup.client(&[&listener]).await;
+    for request in [draft(0).into(), Request::hold(&draft(0), Duration::from_secs(1))] {
+        let result = client.send(request).await;
+        assert!(matches!(result, Err(PayError::Unknown { .. })), "{result:?}");
+    }
 }
 
 #[tokio::test]
