@@ -14,7 +14,6 @@
 //!
 //! A part is never split, and parts keep their order: see [`RequestPart`].
 
-use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,18 +23,15 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::terms;
-use tributary_decisions::key_aliases;
 use tributary_decisions::router::request_part::RequestPart;
-use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
 use tributary_service::keys;
-use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::node::EARLIER_BATCHES_MAX;
 use tributary_wire::released;
 use tributary_wire::router::RouterError;
 
 use crate::batch_builder::{BatchBuilder, QueuedPart, distribute};
-use crate::chain_client::{Aliases, ChainClient};
+use crate::chain_client::ChainClient;
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 use crate::part_outcomes::PartOutcomes;
@@ -261,7 +257,10 @@ impl BatchSender {
 
     async fn send(&mut self, mut builder: BatchBuilder) {
         let begin = Instant::now();
-        let aliases = match self.adapt_aliases(&mut builder).await {
+        let (sender, routes) = (self.signer.institution, self.routes.as_deref());
+        let adapted =
+            self.chain.adapt_aliases(&mut builder, sender, routes, &mut self.takes_key_aliases);
+        let aliases = match adapted.await {
             Ok(aliases) => aliases,
             Err(error) => {
                 builder.fail(released::as_text(error));
@@ -290,38 +289,6 @@ impl BatchSender {
             let pause_end = begin + took + pause_after(request_count, took);
             FinishedBatch { is_executed, has_terms, needs_version_8, took, pause_end }
         });
-    }
-
-    /// Removes the aliases of keys if the chain has older rules. It asks such a chain before each
-    /// batch, so that aliases count from the first payment after an upgrade.
-    async fn adapt_aliases(&mut self, builder: &mut BatchBuilder) -> Result<Aliases, RouterError> {
-        let part = &mut builder.joined;
-        if self.takes_key_aliases || !part.has_key_aliases() {
-            return Ok(Aliases::Unchanged);
-        }
-        match self.chain.rules_version().await? {
-            RULES_WITH_KEY_ALIASES.. => {
-                self.takes_key_aliases = true;
-                return Ok(Aliases::Unchanged);
-            }
-            ..=RULES_OF_FIRST_RELEASE => part.remove_key_aliases(),
-            _ => {
-                let sender = self.signer.institution;
-                let keys = key_aliases::to_read(sender, &part.payments, &part.terms);
-                let answers = self.chain.keeps_keys(&keys).await?;
-                let is_kept: Vec<_> = answers.iter().map(|it| *it == Some(true)).collect();
-                key_aliases::remove(sender, &part.payments, &mut part.terms, &is_kept);
-                let unread = keys.iter().zip(answers).filter(|(_, answer)| answer.is_none());
-                let moved: BTreeSet<_> = unread.map(|(key, _)| key.routing_account()).collect();
-                if !moved.is_empty() {
-                    // The slot and its keys could arrive between this read and the batch.
-                    self.routes.iter().for_each(|routes| routes.report_outdated());
-                    let error = RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS };
-                    builder.fail_accounts(moved, &error);
-                }
-            }
-        }
-        Ok(Aliases::Removed)
     }
 
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the
