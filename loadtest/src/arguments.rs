@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use clap::{Args, Parser, ValueEnum};
+use clap::{ArgGroup, Args, Parser, ValueEnum};
 use serde::Serialize;
 use tributary_client::{AssetCode, ClientConfig, SigningKey};
 
@@ -19,7 +19,7 @@ const REQUESTS_PER_SECOND: u64 = 50;
 /// The recorded arguments that name files.
 pub const FILE_SETTINGS: [&str; 2] = ["cluster", "json"];
 /// The arguments that make no sense with `--merge`.
-const SENDING: [&str; 28] = [
+const SENDING: [&str; 29] = [
     "duration_seconds",
     "rate",
     "max",
@@ -48,6 +48,7 @@ const SENDING: [&str; 28] = [
     "hold_percent",
     "payment_refund_percent",
     "gateway",
+    "profile",
 ];
 /// The defaults that the help texts name. A flag that is not given is recorded as not set.
 const VOID_PERCENT: u32 = 10;
@@ -98,6 +99,7 @@ pub struct Load {
 
     /// Percentage of payments that go to the hot merchants.
     #[arg(long, default_value_t = 0)]
+    #[arg(default_value_if("profile", "checkout", "50"))]
     pub hot_percent: u32,
 
     /// Number of hot merchants.
@@ -106,6 +108,7 @@ pub struct Load {
 
     /// Payments in one request. The default without --rate is 8192.
     #[arg(long, value_parser = units::count::<usize>)]
+    #[arg(default_value_if("profile", "checkout", "1"))]
     pub batch: Option<usize>,
 
     /// Connections to the routers.
@@ -114,6 +117,7 @@ pub struct Load {
 
     /// Requests under way, over all connections. Has no effect with --rate.
     #[arg(long, default_value_t = 4, value_parser = units::count::<usize>)]
+    #[arg(default_value_if("profile", "checkout", "64"))]
     pub in_flight: usize,
 
     /// Which key signs.
@@ -170,10 +174,16 @@ pub struct Load {
 
 // What a load has beside plain payments through the SDK.
 #[derive(Debug, Clone, Args, Serialize)]
+#[command(group(ArgGroup::new("holds").args(["hold_percent", "profile"]).multiple(true)))]
 pub struct TermOptions {
+    /// Send the load of a typical application. Other options override its values.
+    #[arg(long, value_enum, requires = "gateway")]
+    pub profile: Option<Profile>,
+
     /// Give everything an idempotency key. After the load, up to 1,000 keys are repeated, and each
     /// must get its first answer.
     #[arg(long, help_heading = "Keys, holds and refunds")]
+    #[arg(default_value_if("profile", "checkout", "true"))]
     pub keys: bool,
 
     /// After the load, also repeat the keys in the --json file of an earlier run with --keys.
@@ -183,20 +193,22 @@ pub struct TermOptions {
 
     /// Percentage of payments that are holds. As many again capture or void them.
     #[arg(long, value_name = "PERCENT", help_heading = "Keys, holds and refunds")]
+    #[arg(default_value_if("profile", "checkout", "10"))]
     pub hold_percent: Option<u32>,
 
     /// Percentage of the holds that are voided instead of captured. The default is 10.
-    #[arg(long, value_name = "PERCENT", requires = "hold_percent")]
+    #[arg(long, value_name = "PERCENT", requires = "holds")]
     #[arg(help_heading = "Keys, holds and refunds")]
     pub void_percent: Option<u32>,
 
     /// How long a hold stays open. The default is 1s.
     #[arg(long = "hold-time", value_name = "TIME", value_parser = units::seconds)]
-    #[arg(requires = "hold_percent", help_heading = "Keys, holds and refunds")]
+    #[arg(requires = "holds", help_heading = "Keys, holds and refunds")]
     pub hold_seconds: Option<u64>,
 
     /// Percentage of payments that refund an earlier payment of the load, with its proof.
     #[arg(long, value_name = "PERCENT", help_heading = "Keys, holds and refunds")]
+    #[arg(default_value_if("profile", "checkout", "2"))]
     pub payment_refund_percent: Option<u32>,
 
     /// Send the load to the HTTP API at this address, such as http://127.0.0.1:8080.
@@ -292,7 +304,19 @@ pub enum Signed {
     Owner,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Profile {
+    /// Single HTTP requests with keys, order references and metadata, 64 in flight. Half go to one
+    /// merchant, 10 % are holds, and 2 % refund scattered older payments.
+    Checkout,
+}
+
 impl TermOptions {
+    pub(crate) fn is_checkout(&self) -> bool {
+        self.profile == Some(Profile::Checkout)
+    }
+
     /// Whether the load needs rules with terms.
     pub(crate) fn has_terms(&self) -> bool {
         self.keys || self.hold_percent > Some(0) || self.has_refunds()

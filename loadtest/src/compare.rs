@@ -10,8 +10,11 @@ const NEUTRAL_SETTINGS: [&str; 3] = ["setup", "start_at_unix_ms", "max"];
 
 type Figure = fn(&LoadResult) -> Option<f64>;
 
-const FIGURES: [(&str, Figure); 7] = [
+const FIGURES: [(&str, Figure); 8] = [
     ("committed payments/s", |run| Some(run.payments_per_second)),
+    ("finally committed/s", |run| {
+        run.finally_committed_per_second.filter(|_| run.payments.pending > 0)
+    }),
     ("not committed, %", uncommitted_percent),
     ("latency p50, ms", |run| Some(run.latency().measured()?.p50)),
     ("latency p99, ms", |run| Some(run.latency().measured()?.p99)),

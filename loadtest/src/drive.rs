@@ -22,6 +22,7 @@ use crate::arguments::{Load, Signed};
 use crate::limits::{IN_FLIGHT_PAYMENTS_MAX, IN_FLIGHT_REQUESTS_MAX};
 use crate::measurement::Generator;
 use crate::mixed::MixedLoad;
+use crate::pending::PendingPayments;
 use crate::schedule::{LATE_TOLERANCE, Schedule};
 use crate::sender::{Answered, Payments, Sender, SigningThreads};
 use crate::stats::LoadStats;
@@ -52,10 +53,11 @@ pub async fn drive(
     signer: Option<Arc<SigningKey>>,
     load: &Load,
     begin: Instant,
-) -> Result<(LoadStats, Generator)> {
+) -> Result<(LoadStats, Generator, PendingPayments)> {
+    let pending = Arc::default();
     let sender = |client: Client| {
         let client = if load.once { client.without_retries() } else { client };
-        Sender { client, signer: signer.clone(), begin }
+        Sender { client, signer: signer.clone(), begin, pending: Arc::clone(&pending) }
     };
     let senders = clients.iter().cycle().cloned().map(sender);
     let busy_before = busy_seconds();
@@ -65,7 +67,7 @@ pub async fn drive(
     };
     let busy_share = (busy_seconds() - busy_before) / begin.elapsed().as_secs_f64();
     let generator = Generator::of(&stats, blocked, busy_share.min(1.0));
-    Ok((stats, generator))
+    Ok((stats, generator, std::mem::take(&mut *lock(&pending))))
 }
 
 /// How long the average network thread has been busy.

@@ -6,6 +6,7 @@
 //!    `workload` draws to a `sender`, and `stats` counts them. `mixed` adds keys, holds, refunds
 //!    of payments and the gateway. Meanwhile `lag` measures settlement, `probe` sends single
 //!    payments, `usage` reads processor time and memory, and `outlook` follows what fills up.
+//!    Afterwards `pending` follows the payments that were not final when answered.
 //! 3. `search` repeats this at different rates. `merge` joins the measurements of several machines.
 //! 4. `result` is the summary with the `verdict`. It is written as JSON, `text` and `report`.
 //!
@@ -26,6 +27,7 @@ mod mixed;
 mod names;
 mod outlook;
 mod part;
+mod pending;
 mod probe;
 mod report;
 mod result;
@@ -46,7 +48,6 @@ mod workload;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tracing_subscriber::EnvFilter;
@@ -64,9 +65,6 @@ use result::LoadResult;
 use runner::Runner;
 
 const EXIT_USAGE: u8 = 2;
-const BLOCKING_THREADS_SPARE: usize = 512;
-/// The threads of a gateway's connections outlast the wait for `--start-at`.
-const BLOCKING_THREAD_IDLE_MAX: Duration = Duration::from_hours(48);
 
 /// Runs the load and prints the results.
 #[must_use]
@@ -109,11 +107,7 @@ fn run(Arguments { cluster, load }: &Arguments) -> Result<ExitCode> {
     let earlier = options.compare.as_deref().map(files::read_result).transpose()?;
     let result = match cluster {
         Some(cluster) if options.merge.is_empty() => {
-            // Each request to a gateway takes a blocking thread, and so does each question to a node.
-            let threads = load.terms.gateway_connections() + BLOCKING_THREADS_SPARE;
-            let mut builder = runtime::builder();
-            builder.max_blocking_threads(threads).thread_keep_alive(BLOCKING_THREAD_IDLE_MAX);
-            let runtime = builder.build().context("starting threads")?;
+            let runtime = runtime::builder().build().context("starting threads")?;
             runtime.block_on(measure(cluster, load))?
         }
         _ => Some(merge_parts(options)?),

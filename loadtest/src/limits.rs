@@ -22,7 +22,6 @@ const DURATION_SECONDS_MAX: u64 = 30 * 24 * 3_600;
 const ITEMS_MAX: usize = 100_000_000;
 /// Most connections or lag probes.
 const TASKS_MAX: usize = 16_384;
-/// Each has a thread.
 const GATEWAY_CONNECTIONS_MAX: usize = 4_096;
 /// Below the default limit of the rules.
 const HOLD_SECONDS_MAX: u64 = 30 * 24 * 3_600;
@@ -177,6 +176,15 @@ mod tests {
     }
 
     #[test]
+    fn options_override_a_profile() {
+        let line = "loadtest --profile checkout --gateway http://localhost --api-key-file k \
+                    --in-flight 8 --hold-time 5";
+        let load = Arguments::try_parse_from(line.split_whitespace()).unwrap().load;
+        assert_eq!((load.batch(), load.in_flight, load.hot_percent), (1, 8, 50));
+        assert!(load.terms.keys && load.terms.has_refunds() && load.check().is_ok());
+    }
+
+    #[test]
     fn impossible_arguments_are_refused_by_name() {
         for (line, expected) in [
             ("--batch 0", "--batch 0"),
@@ -189,6 +197,7 @@ mod tests {
             ("--refund-percent 101", "percentages"),
             ("--hold-percent 51", "--hold-percent 51"),
             ("--hold-percent 40 --payment-refund-percent 11", "count twice"),
+            ("--profile checkout", "--gateway"),
             ("--void-percent 5", "--hold-percent"),
             ("--keys --signed front-end", "plain payments"),
             ("--keys --ready-made 5", "plain payments"),

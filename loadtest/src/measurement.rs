@@ -10,6 +10,7 @@ use crate::lag::Lag;
 use crate::mixed::keys::KeyCheck;
 use crate::outlook::Outlook;
 use crate::part::{ClockOffsetBounds, Part};
+use crate::pending::PendingEnd;
 use crate::probe::Probe;
 use crate::stats::LoadStats;
 use crate::units::as_ms;
@@ -26,6 +27,7 @@ pub struct Measurement {
     /// From the first request to the last answer. At least as long as the schedule.
     pub seconds: f64,
     pub stats: LoadStats,
+    pub pending: Option<PendingEnd>,
     pub generators: Vec<Generator>,
     pub processes: BTreeMap<String, Usage>,
     pub lags: Vec<Lag>,

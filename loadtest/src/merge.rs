@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::arguments::FILE_SETTINGS;
 use crate::measurement::{Generator, Measurement};
 use crate::part::{ClockOffsetBounds, Part};
+use crate::pending::PendingEnd;
 use crate::units::{show_ms, show_time};
 use crate::usage::OWN_NAME;
 
@@ -121,6 +122,10 @@ fn join(mut whole: Measurement, part: Measurement) -> Measurement {
     whole.goal.rate = whole.goal.rate.zip(part.goal.rate).map(|(a, b)| a.saturating_add(b));
     whole.seconds = whole.seconds.max(part.seconds);
     whole.stats.merge(&part.stats);
+    whole.pending = whole.pending.zip(part.pending).map(|(one, other)| PendingEnd {
+        refused: one.refused.saturating_add(other.refused),
+        seconds: one.seconds.max(other.seconds),
+    });
     whole.generators.extend(part.generators);
     // A process of the cluster counts once, even if several parts saw it.
     whole.processes.extend(part.processes);

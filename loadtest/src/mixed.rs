@@ -21,11 +21,12 @@ use tributary_client::{Client, ItemError, OutcomeCode, Payment, PaymentId, Reque
 
 pub use self::gateway::Gateway;
 pub use self::http::{Http, parse_url};
-use self::keys::{KeySample, KeySampler};
+use self::keys::KeySampler;
 use self::steps::Steps;
 use crate::arguments::Load;
 use crate::drive::lock;
 use crate::limits::BATCH_PAYMENTS_MAX;
+use crate::sender::Sender;
 use crate::stats::AnsweredRequest;
 use crate::workload::Parties;
 
@@ -96,25 +97,22 @@ impl MixedLoad {
         lock(&self.steps).assign(&mut items, Instant::now());
         // The SDK would send plain payments first, and let those with terms wait for the answer.
         let is_with_all = self.has_keys && self.gateway.is_none();
-        let (mut payments, mut holds, mut refunds) = (Vec::new(), Vec::new(), Vec::new());
-        for item in items {
-            match item.step {
-                Step::Refund(_) => refunds.push(item),
-                step if step == Step::Pay || is_with_all => payments.push(item),
-                _ => holds.push(item),
-            }
-        }
+        let refunds: Vec<_> =
+            items.extract_if(.., |it| matches!(it.step, Step::Refund(_))).collect();
+        let holds: Vec<_> =
+            items.extract_if(.., |it| !is_with_all && it.step != Step::Pay).collect();
         let unsigned = |items| Part { items, requests: Vec::new() };
         let signed = |items: Vec<Item>| {
-            let requests = items.iter().filter_map(|item| self.request(item)).collect();
+            let mut requests = Vec::with_capacity(items.len());
+            requests.extend(items.iter().filter_map(|item| self.request(item)));
             Part { items, requests }
         };
         let mut parts: Vec<_> = match self.gateway {
-            None => vec![signed(payments), signed(holds), unsigned(refunds)],
+            None => vec![signed(items), signed(holds), unsigned(refunds)],
             // The gateway has batches only of payments.
             Some(_) => {
                 let singles = holds.into_iter().chain(refunds).map(|item| vec![item]);
-                [payments].into_iter().chain(singles).map(unsigned).collect()
+                [items].into_iter().chain(singles).map(unsigned).collect()
             }
         };
         parts.retain(|part| !part.items.is_empty());
@@ -124,9 +122,8 @@ impl MixedLoad {
     /// Sends the parts of a request that was `due` and `sent` at these times after `begin`.
     pub async fn send(
         &self,
-        client: &Client,
+        Sender { client, begin, pending, .. }: &Sender,
         parts: Vec<Part>,
-        begin: Instant,
         [due, sent]: [Duration; 2],
     ) -> Result<Vec<AnsweredRequest>> {
         let send = |Part { items, requests }| async move {
@@ -140,6 +137,11 @@ impl MixedLoad {
             if self.has_keys {
                 lock(&self.sampler).note(&items, &answers);
             }
+            let open = items
+                .iter()
+                .zip(&answers)
+                .filter(|(_, it)| it.code.as_ref().is_ok_and(|code| code.is_pending()));
+            lock(pending).note(open.map(|(item, it)| (it.id, client.chain_for(&item.payment))));
             let codes = answers.into_iter().map(|answer| answer.code).collect();
             Ok(AnsweredRequest { due, sent, answered, codes })
         };
@@ -157,10 +159,6 @@ impl MixedLoad {
             }
         }
         Ok(())
-    }
-
-    pub fn key_samples(&self) -> Vec<KeySample> {
-        lock(&self.sampler).samples()
     }
 }
 

@@ -1,5 +1,7 @@
 //! The names of the load test's accounts and merchants.
 
+use std::fmt::{self, Display};
+
 use anyhow::Result;
 use tributary_client::AccountName;
 
@@ -36,12 +38,21 @@ impl Names {
         self.name('m', number)
     }
 
+    /// The name of a user without an owner, to be written without an allocation.
+    pub fn show_user(self, number: usize) -> impl Display {
+        self.show('u', number)
+    }
+
     fn name(self, kind: char, number: usize) -> Result<AccountName> {
+        Ok(self.show(kind, number).to_string().parse()?)
+    }
+
+    fn show(self, kind: char, number: usize) -> impl Display {
         let prefix = match self {
             Self::Current => PREFIX,
             Self::Short => "l",
         };
-        Ok(format!("{prefix}{kind}{number}").parse()?)
+        fmt::from_fn(move |f| write!(f, "{prefix}{kind}{number}"))
     }
 }
 

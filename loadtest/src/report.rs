@@ -65,7 +65,7 @@ fn tiles(result: &LoadResult) -> String {
         Some(of) => tile(name, &show_ms(of.p99), &format!("median {}", show_ms(of.p50))),
         None => tile(name, "not measured", ""),
     };
-    let others = text::uncommitted(&result.payments);
+    let others = text::uncommitted(result);
     let others = others.as_deref().unwrap_or("every payment was committed");
     let books = match result.books {
         Books::Balanced => "balanced",
@@ -73,7 +73,7 @@ fn tiles(result: &LoadResult) -> String {
         Books::Unbalanced => "do not balance",
     };
     let tiles = [
-        tile("Committed payments/s", &short(result.payments_per_second), others),
+        tile("Committed payments/s", &short(result.rate()), others),
         p99("Latency, p99", result.latency()),
         p99("Settlement lag, p99", result.settlement_ms),
         tile("Books", books, "after the load"),

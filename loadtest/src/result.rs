@@ -10,6 +10,7 @@ use crate::latency::Percentiles;
 use crate::measurement::{Books, Generator, Goal, Measurement};
 use crate::mixed::keys::KeyCheck;
 use crate::outlook::Outlook;
+use crate::pending::PendingEnd;
 use crate::probe::Probe;
 use crate::search::Search;
 use crate::stats::{Counts, PERIOD_MS};
@@ -23,8 +24,14 @@ const _: () = assert!(PERIOD_MS == 100, "the field `committed_per_100_ms` has it
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct LoadResult {
     pub config: Map<String, Value>,
-    /// Committed payments per second, from first request to last answer.
+    /// Payments that were committed when answered, per second from first request to last answer.
     pub payments_per_second: f64,
+    /// The same rate with the payments that were answered as pending.
+    pub accepted_per_second: Option<f64>,
+    /// Payments that were committed in the end, per second until the last one was final.
+    pub finally_committed_per_second: Option<f64>,
+    /// `None` if the final outcomes of pending payments could not be read.
+    pub pending: Option<PendingEnd>,
     /// Latency of committed payments.
     pub latency_ms: Percentiles,
     /// Time from the commit of a payment until the merchant's total on the HF chain includes it.
@@ -93,9 +100,16 @@ impl LoadResult {
             let at_seconds = index as f64 * stats.interval_ms as f64 / 1_000.0;
             Some(IntervalLatency { at_seconds, p50_ms: p50, p99_ms: p99 })
         });
+        let accepted = stats.counts.committed as f64 + stats.counts.pending as f64;
+        let final_rate = |end: PendingEnd| {
+            (accepted - end.refused as f64) / end.seconds.max(measurement.seconds)
+        };
         Self {
             config: measurement.config.clone(),
             payments_per_second: stats.counts.committed as f64 / measurement.seconds,
+            accepted_per_second: Some(accepted / measurement.seconds),
+            finally_committed_per_second: measurement.pending.map(final_rate),
+            pending: measurement.pending,
             latency_ms: stats.committed_latency.percentiles(),
             settlement_ms: Percentiles::of_samples(lags.iter().map(|lag| lag.ms).collect()),
             outcomes: stats.outcomes.clone(),
@@ -123,6 +137,11 @@ impl LoadResult {
             outlook: measurement.outlook.clone(),
             measurement: None,
         }
+    }
+
+    /// The rate of committed payments to show. Earlier versions did not follow pending payments.
+    pub fn rate(&self) -> f64 {
+        self.finally_committed_per_second.unwrap_or(self.payments_per_second)
     }
 
     /// The latency to show. Earlier versions measured only that of committed payments.

@@ -90,9 +90,11 @@ impl Runner {
         let probes = load.probe_interval_ms.map(|interval_ms| {
             Probes::start(client.clone(), Duration::from_millis(interval_ms), Arc::clone(parties))
         });
-        let (stats, generator) = drive(requests, clients, signer.clone(), load, begin).await?;
+        let (stats, generator, pending) =
+            drive(requests, clients, signer.clone(), load, begin).await?;
         measurement.seconds = begin.elapsed().as_secs_f64();
         measurement.processes = Snapshot::take(cluster).since(&before);
+        let pending = tokio::spawn(pending.wait(client.clone(), begin));
         measurement.stats = stats;
         measurement.generators.push(Generator {
             part: load.run.part,
@@ -111,6 +113,10 @@ impl Runner {
                 Ok(probes) => measurement.probes = probes,
                 Err(error) => errors.push(error.context("measuring single payments")),
             }
+        }
+        match pending.await? {
+            Ok(end) => measurement.pending = Some(end),
+            Err(error) => progress(&format!("warning: no final rate was measured: {error:#}")),
         }
         measurement.keys = self.end_terms(mixed.as_deref(), &mut errors).await;
         let (books, checked) = check_books(client, load.run.find_max).await;
@@ -131,10 +137,14 @@ impl Runner {
         errors: &mut Vec<anyhow::Error>,
     ) -> Option<KeyCheck> {
         let client = &self.clients[0];
+        let mut samples = Vec::new();
         if let Some(mixed) = mixed {
             errors.extend(mixed.void_open_holds(client).await.context("voiding open holds").err());
+            match mixed.key_samples(client).await {
+                Ok(found) => samples = found,
+                Err(error) => errors.push(error.context("reading the payments to repeat")),
+            }
         }
-        let samples = mixed.map(MixedLoad::key_samples).unwrap_or_default();
         if samples.is_empty() && self.earlier_keys.is_empty() {
             return None;
         }

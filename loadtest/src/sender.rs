@@ -1,6 +1,6 @@
 //! Signs one request of the load, sends it and notes its times.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -11,7 +11,9 @@ use tributary_client::{
     ResultWithCause, SigningKey,
 };
 
+use crate::drive::lock;
 use crate::mixed::{Item, MixedLoad, Part};
+use crate::pending::PendingPayments;
 use crate::stats::{AnsweredRequest, LoadStats};
 
 pub struct Sender {
@@ -20,6 +22,7 @@ pub struct Sender {
     /// signs.
     pub signer: Option<Arc<SigningKey>>,
     pub begin: Instant,
+    pub pending: Arc<Mutex<PendingPayments>>,
 }
 
 /// The payments of one request, before it is signed.
@@ -130,14 +133,18 @@ impl Sender {
     }
 
     async fn send(&self, request: Request, due: Duration, sent: Duration) -> Result<Answered> {
-        let results = match request {
-            Request::Plain(drafts, batches) => self.submit(&drafts, &batches).await,
+        let (results, drafts) = match request {
+            Request::Plain(drafts, batches) => (self.submit(&drafts, &batches).await, drafts),
             Request::Mixed(parts, load) => {
                 // Boxed, so that the task of a plain request does not grow.
-                let answered = Box::pin(load.send(&self.client, parts, self.begin, [due, sent]));
+                let answered = Box::pin(load.send(self, parts, [due, sent]));
                 return answered.await.map(Answered::InParts);
             }
         };
+        lock(&self.pending).note(results.iter().zip(&drafts).filter_map(|(result, draft)| {
+            let outcome = result.as_ref().ok().filter(|it| it.receipt.code.is_pending())?;
+            Some((draft.payment().id, outcome.chain))
+        }));
         let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
         let codes = results.into_iter().map(code).collect();
         Ok(Answered::Whole(AnsweredRequest { due, sent, answered: self.begin.elapsed(), codes }))

@@ -22,6 +22,10 @@ pub fn render(result: &LoadResult, comparison: Option<&Comparison>) -> String {
     }
     lines.push(format!("payments: {due} due, {sent} sent, {answered} answered, {refused} refused"));
     lines.extend(result.outcomes.iter().map(|(outcome, count)| format!("{outcome}: {count}")));
+    if let Some(accepted) = result.accepted_per_second.filter(|_| result.payments.pending > 0) {
+        let at_once = result.payments_per_second;
+        lines.push(format!("rates: {accepted:.0}/s accepted, {at_once:.0}/s committed at once"));
+    }
     if let Some(KeyCheck { repeated, replayed, .. }) = result.keys {
         lines.push(format!("keys: {repeated} repeated, {replayed} got their first answer"));
     }
@@ -93,17 +97,18 @@ fn search_findings(search: &Search) -> Vec<String> {
 }
 
 /// The payments that the rate leaves out, such as `97.0 % refused`. `None` if all were committed.
-pub fn uncommitted(counts: &Counts) -> Option<String> {
-    let others =
-        counts.failures().chain((counts.pending > 0).then_some(("pending", counts.pending)));
+pub fn uncommitted(result: &LoadResult) -> Option<String> {
+    let counts = &result.payments;
+    let later =
+        result.pending.map_or(("pending", counts.pending), |end| ("refused later", end.refused));
+    let others = counts.failures().chain((later.1 > 0).then_some(later));
     let shares = others.map(|(what, count)| format!("{} {what}", show_share(count, counts.due)));
     shares.reduce(|all, one| format!("{all}, {one}"))
 }
 
 fn headline(result: &LoadResult) -> String {
-    let (rate, p99) = (result.payments_per_second, result.latency().p99);
-    let others =
-        uncommitted(&result.payments).map(|others| format!("; not in this rate: {others}"));
+    let (rate, p99) = (result.rate(), result.latency().p99);
+    let others = uncommitted(result).map(|others| format!("; not in this rate: {others}"));
     format!("{rate:.0} payments/s, p99 {p99:.1} ms{}", others.unwrap_or_default())
 }
 
@@ -116,8 +121,21 @@ fn percentiles(Percentiles { samples, p50, p90, p99, p999, max }: Percentiles) -
 
 #[cfg(test)]
 mod tests {
+    use tributary_client::OutcomeCode;
+
     use super::*;
+    use crate::pending::PendingEnd;
     use crate::samples::{PAID, REFUSED, measurement};
+
+    #[test]
+    fn pending_payments_count_once_they_are_committed() {
+        let mut load = measurement([0, 0, 2], vec![Ok(OutcomeCode::InTransit); 100]);
+        assert!(headline(&LoadResult::of(&load)).ends_with("% pending"));
+        load.pending = Some(PendingEnd { refused: 10, seconds: 2.0 });
+        let text = render(&LoadResult::of(&load), None);
+        assert!(text.starts_with("45 payments/s, p99 2.0 ms; not in this rate: 10.0 % refused"));
+        assert!(text.contains("rates: 100/s accepted, 0/s committed at once"), "{text}");
+    }
 
     #[test]
     fn the_headline_names_refusals_and_does_not_count_them() {

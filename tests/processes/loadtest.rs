@@ -65,6 +65,9 @@ fn a_cluster_that_holds_passes_unless_it_refuses() {
     let line = format!("{SMALL} {load} --batch 7 --cross-chain-percent 30 --json a.json");
     let counts = "200 due, 200 sent, 200 answered, 0 refused";
     run(&cluster, &line, 0, &["PASS: 200 payments/s for 1 s", counts]);
+    let result = json(&cluster, "a.json");
+    assert!(result["accepted_per_second"].as_f64() > result["payments_per_second"].as_f64());
+    assert_eq!(result["pending"]["refused"], 0);
     assert!(cluster.run(&["merchants"]).contains("loadtest-m2"));
     assert!(!cluster.run(&["merchants", "--no-loadtest"]).contains("loadtest-"));
 
@@ -145,6 +148,9 @@ fn keys_holds_and_refunds_pass_through_sdk_and_gateway() {
             has("keys") && refunds > 0 && result["outcomes"]["voided"].is_u64()
         });
     }
+
+    let checkout = "--profile checkout --rate 100 --duration 2 --p99-below 1m";
+    run(&cluster, &format!("{SMALL} {checkout} {through}"), 0, &["PASS", "held: ", "keys: "]);
 
     let unknown = read(&cluster, "a.json").replacen("\"loadtest-", "\"other-", 1);
     fs::write(cluster.path().join("b.json"), unknown).unwrap();

@@ -1,23 +1,24 @@
 //! Sends the items of a mixed load to a gateway, as a shop does: with the names of its accounts.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt::{self, Display, Write as _};
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use rand::RngExt as _;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 use tributary_client::{
-    AccountId, AccountName, Amount, AssetCode, Client, ItemError, OutcomeCode, PaymentId,
-    PaymentKind,
+    AccountId, AccountName, AssetCode, Client, ItemError, OutcomeCode, PaymentId, PaymentKind,
 };
 use tributary_reports::status::values::plain;
 
 use super::http::Http;
-use super::keys::key_text;
+use super::keys::{KEY_PREFIX, key_text};
 use super::{Answer, Item, Step};
-use crate::arguments::{Load, Signed};
+use crate::arguments::Load;
 use crate::progress;
 use crate::runner::ANSWER_WAIT;
 use crate::stats::OVERLOADED;
@@ -26,57 +27,38 @@ use crate::workload::Parties;
 /// The pause before a repetition is random, up to a bound that doubles between these two.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The room that is reserved for the JSON of one item.
+const ITEM_BYTES: usize = 256;
 
 pub struct Gateway {
     http: Http,
     parties: Arc<Parties>,
     merchants: BTreeMap<AccountId, AccountName>,
     currency: AssetCode,
+    /// Whether payments and holds have an order reference and metadata.
+    pub(super) has_texts: bool,
     retries: bool,
     warning: Once,
 }
 
-/// The fields of all requests that the load makes.
-#[derive(Default, Serialize)]
-struct Body {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    kind: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    payer: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    payee: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    payment: Option<PaymentId>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    customer: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    amount: Option<Amount>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    currency: Option<AssetCode>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    seconds: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    id: Option<PaymentId>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    idempotency_key: Option<String>,
+#[derive(Deserialize)]
+struct BatchReply<'a> {
+    #[serde(borrow)]
+    results: Vec<BatchResult<'a>>,
 }
 
 #[derive(Deserialize)]
-struct BatchReply {
-    results: Vec<BatchResult>,
-}
-
-#[derive(Deserialize)]
-struct BatchResult {
-    #[serde(alias = "problem")]
-    payment: Reply,
+struct BatchResult<'a> {
+    #[serde(borrow, alias = "problem")]
+    payment: Reply<'a>,
 }
 
 /// A payment or a problem.
 #[derive(Deserialize)]
-struct Reply {
+struct Reply<'a> {
     id: Option<PaymentId>,
-    code: String,
+    #[serde(borrow)]
+    code: Cow<'a, str>,
     /// These two only in a problem.
     outcome: Option<String>,
     detail: Option<String>,
@@ -93,7 +75,9 @@ impl Gateway {
         let name = |(number, id): (usize, &AccountId)| Ok((*id, parties.names.merchant(number)?));
         let merchants = parties.merchants.iter().enumerate().map(name).collect::<Result<_>>()?;
         let (parties, currency, warning) = (Arc::clone(parties), load.asset, Once::new());
-        let gateway = Self { http, parties, merchants, currency, retries: false, warning };
+        let has_texts = load.terms.is_checkout();
+        let gateway =
+            Self { http, parties, merchants, currency, has_texts, retries: false, warning };
         let draft = gateway.parties.draft_on(gateway.parties.payers[0].chain());
         let item =
             Item { step: Step::Pay, payment: *draft.context("no payer")?.payment(), payer: 0 };
@@ -150,57 +134,70 @@ impl Gateway {
         has_keys: bool,
         hold: Duration,
     ) -> Result<Vec<Answer>> {
-        let bodies = items.iter().map(|item| self.body(item, has_keys, hold));
-        let mut bodies = bodies.collect::<Result<Vec<_>>>()?;
-        let (key, json) = match &mut bodies[..] {
-            [only] => (only.idempotency_key.take(), serde_json::to_vec(only)?),
-            batch => (None, serde_json::to_vec(batch)?),
-        };
+        let (is_batch, mut json) =
+            (items.len() > 1, String::with_capacity(items.len() * ITEM_BYTES));
+        json.extend(is_batch.then_some('['));
+        for item in items {
+            json.push('{');
+            let id = item.payment.id;
+            if !has_keys {
+                write!(json, r#""id":"{id}","#)?;
+            } else if is_batch {
+                write!(json, r#""idempotency_key":"{KEY_PREFIX}{id}","#)?;
+            }
+            self.write_fields(&mut json, item, hold)?;
+            json.truncate(json.trim_end_matches(',').len());
+            json.push_str("},");
+        }
+        json.pop();
+        json.extend(is_batch.then_some(']'));
+        let key = (has_keys && !is_batch).then(|| key_text(items[0]));
+        let reply = self.http.post(&self.path(items[0]), key, json).await;
         let ids: Vec<_> = items.iter().map(|item| item.payment.id).collect();
-        let read = move |reply| answers_of(reply, &ids);
-        self.http.post(&self.path(items[0])?, key, json, read).await
+        Ok(answers_of(reply.map_err(|error| format!("{error:#}")), &ids))
     }
 
-    fn path(&self, item: &Item) -> Result<String> {
-        Ok(match item.step {
+    fn path(&self, item: &Item) -> String {
+        match item.step {
             Step::Pay => "/v1/payments".to_owned(),
             Step::Hold => "/v1/holds".to_owned(),
-            Step::Capture(id) => format!("/v1/holds/{id}/captures?customer={}", self.user(item)?),
-            Step::Void(id) => format!("/v1/holds/{id}/void?customer={}", self.user(item)?),
+            Step::Capture(id) => format!("/v1/holds/{id}/captures?customer={}", self.user(item)),
+            Step::Void(id) => format!("/v1/holds/{id}/void?customer={}", self.user(item)),
             Step::Refund(_) => "/v1/refunds".to_owned(),
-        })
+        }
     }
 
-    fn body(&self, item: &Item, has_keys: bool, hold: Duration) -> Result<Body> {
-        let (user, payment) = (Some(self.user(item)?), &item.payment);
+    /// Names, ids and asset codes have no character that JSON must escape.
+    fn write_fields(&self, json: &mut String, item: &Item, hold: Duration) -> fmt::Result {
+        let (user, payment) = (self.user(item), &item.payment);
         // The payee of a transfer is given by its id.
         let other =
-            |id| Some(self.merchants.get(id).map_or_else(|| id.to_string(), ToString::to_string));
-        let identity = match has_keys {
-            true => Body { idempotency_key: Some(key_text(item)), ..Body::default() },
-            false => Body { id: Some(payment.id), ..Body::default() },
-        };
-        if let Step::Void(_) = item.step {
-            return Ok(identity);
-        }
-        let body = Body { amount: Some(payment.amount), currency: Some(self.currency), ..identity };
-        Ok(match (item.step, payment.kind) {
-            (Step::Capture(_), _) => body,
-            (Step::Refund(id), _) => Body { payment: Some(id), customer: user, ..body },
+            if payment.kind == PaymentKind::Refund { &payment.debit } else { &payment.credit };
+        let other = self.merchants.get(other).map_or(other as &dyn Display, |name| name);
+        match (item.step, payment.kind) {
+            (Step::Void(_), _) => return Ok(()),
+            (Step::Capture(_), _) => {}
+            (Step::Refund(id), _) => write!(json, r#""payment":"{id}","customer":"{user}","#)?,
             (_, PaymentKind::Refund) => {
-                Body { kind: Some("payout"), payer: other(&payment.debit), payee: user, ..body }
+                write!(json, r#""kind":"payout","payer":"{other}","payee":"{user}","#)?
             }
             (step, kind) => {
-                let kind = (kind == PaymentKind::Transfer).then_some("transfer");
-                let seconds = (step == Step::Hold).then_some(hold.as_secs());
-                Body { kind, seconds, payer: user, payee: other(&payment.credit), ..body }
+                json.extend((kind == PaymentKind::Transfer).then_some(r#""kind":"transfer","#));
+                if step == Step::Hold {
+                    write!(json, r#""seconds":{},"#, hold.as_secs())?;
+                }
+                if self.has_texts {
+                    write!(json, r#""reference":"order-{}","#, payment.id)?;
+                    write!(json, r#""metadata":{{"cart":"{}","channel":"web"}},"#, payment.id)?;
+                }
+                write!(json, r#""payer":"{user}","payee":"{other}","#)?;
             }
-        })
+        }
+        write!(json, r#""amount":"{}","currency":"{}""#, payment.amount.get(), self.currency)
     }
 
-    fn user(&self, item: &Item) -> Result<String> {
-        let number = self.parties.payers[item.payer].number as usize;
-        Ok(self.parties.names.user(Signed::Institution, number)?.to_string())
+    fn user(&self, item: &Item) -> impl Display {
+        self.parties.names.show_user(self.parties.payers[item.payer].number as usize)
     }
 }
 
@@ -214,7 +211,8 @@ fn answers_of(reply: Result<(u16, Vec<u8>), String>, ids: &[PaymentId]) -> Vec<A
         Err(reason) => return for_all(unanswered(reason, true)),
     };
     let answer = |reply: &Reply, id| Answer { code: reply.code(), id: reply.id.unwrap_or(id) };
-    if let Ok(BatchReply { results }) = serde_json::from_slice(&body)
+    if ids.len() > 1
+        && let Ok(BatchReply { results }) = serde_json::from_slice(&body)
         && results.len() == ids.len()
     {
         return results.iter().zip(ids).map(|(it, id)| answer(&it.payment, *id)).collect();
@@ -227,7 +225,7 @@ fn answers_of(reply: Result<(u16, Vec<u8>), String>, ids: &[PaymentId]) -> Vec<A
     }
 }
 
-impl Reply {
+impl Reply<'_> {
     fn code(&self) -> Result<OutcomeCode, ItemError> {
         if let Some(code) = OutcomeCode::ALL.iter().find(|code| code.as_str() == self.code) {
             return Ok(*code);

@@ -1,33 +1,41 @@
-//! The connections to a gateway. Each request under way has a connection and a blocking thread.
+//! The HTTP/1.1 connections to a gateway. Each carries one request at a time, and stays open.
 
 use std::fs;
+use std::future::poll_fn;
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex};
-use std::time::Duration;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
+use hyper::body::Body as _;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue};
+use hyper::{Request, Uri};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
-use ureq::Agent;
-use ureq::http::{HeaderValue, Uri};
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::drive::lock;
 use crate::progress;
 use crate::runner::ANSWER_WAIT;
 
-/// Of a reply. That to a full batch has about 4 MiB.
-const REPLY_BYTES_MAX: u64 = 32 << 20;
+/// The reply to a full batch has about 4 MiB.
+const REPLY_BYTES_MAX: usize = 32 << 20;
 
-/// How long the first connections wait for the last one to open.
-const WARM_UP_WAIT: Duration = Duration::from_secs(10);
+type Connection = SendRequest<String>;
 
 pub struct Http {
-    agent: Agent,
-    url: String,
-    authorization: HeaderValue,
-    connections: Semaphore,
+    url: Uri,
+    tls: Option<TlsConnector>,
+    headers: HeaderMap,
+    /// One permit for each request that may be in flight.
+    permits: Semaphore,
+    idle: Mutex<Vec<Connection>>,
 }
 
 /// Parses the address of a gateway. The result does not end with a slash.
@@ -54,84 +62,125 @@ impl Http {
         );
         let mut authorization = HeaderValue::try_from(format!("Bearer {key}"))?;
         authorization.set_sensitive(true);
-        let mut config = Agent::config_builder()
-            .proxy(None)
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .max_idle_connections(connections)
-            .max_idle_connections_per_host(connections)
-            // A global limit would start a thread for each lookup of the host's name.
-            .timeout_connect(Some(ANSWER_WAIT))
-            .timeout_send_request(Some(ANSWER_WAIT))
-            .timeout_send_body(Some(ANSWER_WAIT))
-            .timeout_recv_response(Some(ANSWER_WAIT))
-            .timeout_recv_body(Some(ANSWER_WAIT));
-        if url.parse::<Uri>()?.scheme_str() == Some("https") {
-            config = config.tls_config(tls());
-        }
-        let (agent, connections) = (config.build().into(), Semaphore::new(connections));
-        Ok(Self { agent, url: url.to_owned(), authorization, connections })
+        let url: Uri = url.parse()?;
+        let headers = HeaderMap::from_iter([
+            (HOST, url.authority().context("the gateway has no host")?.as_str().try_into()?),
+            (AUTHORIZATION, authorization),
+            (CONTENT_TYPE, HeaderValue::from_static("application/json")),
+        ]);
+        let tls = (url.scheme_str() == Some("https")).then(tls).transpose()?;
+        Ok(Self { url, tls, headers, permits: Semaphore::new(connections), idle: Mutex::default() })
     }
 
-    /// Opens all connections, each on a thread of its own. A new thread takes milliseconds to get
-    /// its memory, and during the load that delay would call for further threads.
+    /// Opens all connections, so that their handshakes do not count as latency.
     pub async fn warm_up(&self) -> Result<()> {
-        let count = self.connections.available_permits();
-        let (opened, mut threads) = (Arc::new((Mutex::new(0), Condvar::new())), JoinSet::new());
-        for _ in 0..count {
-            let request = self.agent.get(format!("{}/v1/problems/not_found", self.url));
-            let opened = Arc::clone(&opened);
-            threads.spawn_blocking(move || {
-                // A connection is in use until its reply is read.
-                let reply = request.call();
-                let mut so_far = lock(&opened.0);
-                *so_far += 1;
-                if *so_far == count {
-                    opened.1.notify_all();
-                }
-                drop(opened.1.wait_timeout_while(so_far, WARM_UP_WAIT, |it| *it < count));
-                reply?.body_mut().read_to_vec().map(drop)
-            });
-        }
-        threads.join_all().await.into_iter().collect::<Result<(), _>>().context("connecting")
+        let all = try_join_all((0..self.permits.available_permits()).map(|_| self.connection()));
+        let all = timeout(ANSWER_WAIT, all).await.context("connecting")??;
+        lock(&self.idle).extend(all);
+        Ok(())
     }
 
-    /// Waits for a free connection, and posts JSON. `read` gets the status and body of the reply, or
-    /// the reason why none came. It runs on the connection's thread.
-    pub async fn post<T: Send + 'static>(
+    /// Waits for a free connection, and posts JSON. Returns the status and body of the reply.
+    pub async fn post(
         &self,
         path: &str,
-        idempotency_key: Option<String>,
-        json: Vec<u8>,
-        read: impl FnOnce(Result<(u16, Vec<u8>), String>) -> T + Send + 'static,
-    ) -> Result<T> {
-        let Ok(connection) = timeout(ANSWER_WAIT, self.connections.acquire()).await else {
-            return Ok(read(Err("no connection to the gateway became free".to_owned())));
-        };
-        let _connection = connection?;
-        let request = self.agent.post(format!("{}{path}", self.url));
+        key: Option<String>,
+        json: String,
+    ) -> Result<(u16, Vec<u8>)> {
         let mut request =
-            request.header("authorization", &self.authorization).content_type("application/json");
-        if let Some(key) = idempotency_key {
-            request = request.header("idempotency-key", key);
+            Request::post([self.url.path().trim_end_matches('/'), path].concat()).body(json)?;
+        *request.headers_mut() = self.headers.clone();
+        if let Some(key) = key {
+            request.headers_mut().insert("idempotency-key", key.try_into()?);
         }
-        let exchange = move || {
-            let mut reply = request.send(&json[..])?;
-            let body = reply.body_mut().with_config().limit(REPLY_BYTES_MAX).read_to_vec()?;
-            Ok((reply.status().as_u16(), body))
-        };
-        Ok(spawn_blocking(|| read(exchange().map_err(|it: ureq::Error| it.to_string()))).await?)
+        timeout(ANSWER_WAIT, self.exchange(request)).await.context("no reply from the gateway")?
+    }
+
+    async fn exchange(&self, request: Request<String>) -> Result<(u16, Vec<u8>)> {
+        let _permit = self.permits.acquire().await?;
+        let mut connection = self.connection().await?;
+        let (head, mut frames) = connection.send_request(request).await?.into_parts();
+        let announced = usize::try_from(frames.size_hint().lower())?;
+        let mut body = Vec::with_capacity(announced.min(REPLY_BYTES_MAX));
+        while let Some(frame) = poll_fn(|context| Pin::new(&mut frames).poll_frame(context)).await {
+            body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            ensure!(body.len() <= REPLY_BYTES_MAX, "a reply exceeds {REPLY_BYTES_MAX} bytes");
+        }
+        lock(&self.idle).push(connection);
+        Ok((head.status.as_u16(), body))
+    }
+
+    /// Takes an idle connection that the gateway has not closed, or opens a new one.
+    async fn connection(&self) -> Result<Connection> {
+        loop {
+            let Some(mut connection) = lock(&self.idle).pop() else {
+                // Boxed, so that not every request carries the state of a TLS handshake.
+                return Box::pin(self.connect()).await.context("connecting");
+            };
+            if connection.ready().await.is_ok() {
+                return Ok(connection);
+            }
+        }
+    }
+
+    async fn connect(&self) -> Result<Connection> {
+        let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
+        let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
+        let stream = TcpStream::connect((host, port)).await?;
+        stream.set_nodelay(true)?;
+        match &self.tls {
+            Some(tls) => start(tls.connect(host.to_owned().try_into()?, stream).await?).await,
+            None => start(stream).await,
+        }
     }
 }
 
-fn tls() -> TlsConfig {
-    let roots = rustls_native_certs::load_native_certs();
-    for error in &roots.errors {
+async fn start(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection> {
+    let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
+    // The task ends with the connection, and its errors reach the request in flight.
+    tokio::spawn(driver);
+    Ok(connection)
+}
+
+fn tls() -> Result<TlsConnector> {
+    let (found, mut roots) = (rustls_native_certs::load_native_certs(), RootCertStore::empty());
+    for error in &found.errors {
         progress(&format!("warning: fewer authorities are trusted: {error}"));
     }
-    let roots = roots.certs.iter().map(|it| Certificate::from_der(it).to_owned());
-    TlsConfig::builder()
-        .root_certs(RootCerts::Specific(Arc::new(roots.collect())))
-        .unversioned_rustls_crypto_provider(tributary_transport::crypto_provider())
-        .build()
+    roots.add_parsable_certificates(found.certs);
+    let config = ClientConfig::builder_with_provider(tributary_transport::crypto_provider());
+    let config = config.with_safe_default_protocol_versions()?.with_root_certificates(roots);
+    Ok(Arc::new(config.with_no_client_auth()).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::service::service_fn;
+    use hyper::{Response, server};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn requests_share_a_connection_until_the_gateway_closes_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/api", listener.local_addr().unwrap()).parse().unwrap();
+        tokio::spawn(async move {
+            for number in 0..3 {
+                let reply = service_fn(move |request: Request<_>| async move {
+                    let reply = Response::builder()
+                        .header("connection", &request.headers()["idempotency-key"]);
+                    reply.body(format!("{number} {}", request.uri()))
+                });
+                let stream = TokioIo::new(listener.accept().await.unwrap().0);
+                tokio::spawn(server::conn::http1::Builder::new().serve_connection(stream, reply));
+            }
+        });
+        let (headers, idle) = Default::default();
+        let http = Http { url, tls: None, headers, permits: Semaphore::new(1), idle };
+        http.warm_up().await.unwrap();
+        let post = |key: &str| http.post("/pay", Some(key.to_owned()), String::new());
+        let replies = try_join_all(["keep-alive", "close", "close"].map(post)).await.unwrap();
+        assert_eq!(replies, [0, 0, 1].map(|it| (200, format!("{it} /api/pay").into_bytes())));
+    }
 }

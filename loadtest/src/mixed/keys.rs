@@ -4,16 +4,22 @@
 //! again, with their keys and under new ids. Each must get its first answer.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountId, Client, Key, OutcomeCode, PaymentDraft, PaymentKind, Request};
+use tributary_client::{
+    AccountId, Client, Key, OutcomeCode, PaymentDraft, PaymentId, PaymentKind, Reference, Request,
+};
 
-use super::{Answer, Item, Step};
+use super::{Answer, Item, MixedLoad, Step};
+use crate::drive::lock;
 use crate::workload::{AMOUNT, Parties};
 
+pub(super) const KEY_PREFIX: &str = "loadtest-";
+const UUID_CHARACTERS: usize = 36;
 /// Most keys that one load keeps as samples.
 const SAMPLES_MAX: usize = 1_000;
 /// This many payments of each request can become samples.
@@ -25,6 +31,8 @@ pub struct KeySample {
     pub key: String,
     pub payer: AccountId,
     pub payee: AccountId,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference: Option<[u8; 16]>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -41,7 +49,8 @@ pub struct KeyCheck {
 pub struct KeySampler {
     random: SmallRng,
     candidates: usize,
-    chosen: Vec<Item>,
+    /// Each item with the id under which it was executed.
+    chosen: Vec<(Item, PaymentId)>,
 }
 
 impl KeySampler {
@@ -54,24 +63,33 @@ impl KeySampler {
             (item.step, item.payment.kind) == (Step::Pay, PaymentKind::Payment)
                 && answer.code == Ok(OutcomeCode::Committed)
         });
-        for (item, _) in paid.take(CANDIDATES_MAX) {
+        for (item, answer) in paid.take(CANDIDATES_MAX) {
             self.candidates += 1;
             let place = self.random.random_range(0..self.candidates);
             if self.chosen.len() < SAMPLES_MAX {
-                self.chosen.push(*item);
+                self.chosen.push((*item, answer.id));
             } else if let Some(earlier) = self.chosen.get_mut(place) {
-                *earlier = *item;
+                *earlier = (*item, answer.id);
             }
         }
     }
+}
 
-    pub fn samples(&self) -> Vec<KeySample> {
-        let sample = |item: &Item| KeySample {
-            key: key_text(item),
-            payer: item.payment.debit,
-            payee: item.payment.credit,
-        };
-        self.chosen.iter().map(sample).collect()
+impl MixedLoad {
+    /// A retry must have the same reference. The gateway derives that of a long text, so it is read
+    /// from the ledger.
+    pub async fn key_samples(&self, client: &Client) -> Result<Vec<KeySample>> {
+        let (chosen, mut samples) = (lock(&self.sampler).chosen.clone(), Vec::new());
+        for (item, id) in chosen {
+            let (payer, payee, mut reference) = (item.payment.debit, item.payment.credit, None);
+            if self.gateway.as_ref().is_some_and(|gateway| gateway.has_texts) {
+                let paid = client.payment_of(id, payer).await?.payment;
+                reference =
+                    Some(paid.with_context(|| format!("payment {id} is unknown"))?.reference.0);
+            }
+            samples.push(KeySample { key: key_text(&item), payer, payee, reference });
+        }
+        Ok(samples)
     }
 }
 
@@ -86,9 +104,11 @@ impl KeyCheck {
         let payers: BTreeSet<_> = samples.iter().chain(earlier).map(|it| it.payer).collect();
         let owners = parties.payers.iter().filter_map(|it| Some((it.account, it.owner.as_ref()?)));
         let owners: BTreeMap<_, _> = owners.filter(|(payer, _)| payers.contains(payer)).collect();
-        let repetition = |KeySample { key, payer, payee }: &KeySample| {
+        let repetition = |KeySample { key, payer, payee, reference }: &KeySample| {
             let draft = PaymentDraft::between(*payer, *payee, AMOUNT, parties.asset);
-            let request = Request::from(draft).with_key(key_of(key));
+            let request =
+                Request::from(draft.with_reference(Reference(reference.unwrap_or_default())))
+                    .with_key(key_of(key));
             match owners.get(payer) {
                 Some(owner) => request.signed(&parties.cluster, owner),
                 None => request,
@@ -121,9 +141,16 @@ fn none_of(faults: &[String], repeated: u64) -> Result<()> {
 
 /// The id that was drawn for the item makes it unique among all loads.
 pub(super) fn key_text(item: &Item) -> String {
-    format!("loadtest-{}", item.payment.id)
+    format!("{KEY_PREFIX}{}", item.payment.id)
 }
 
-pub(super) fn key_of(text: &str) -> Key {
+/// The key of [`key_text`], made without an allocation.
+pub(super) fn key_of_item(item: &Item) -> Key {
+    let mut text = [0; KEY_PREFIX.len() + UUID_CHARACTERS];
+    write!(&mut text[..], "{KEY_PREFIX}{}", item.payment.id).expect("an id is a UUID");
+    key_of(str::from_utf8(&text).expect("a UUID is ASCII"))
+}
+
+fn key_of(text: &str) -> Key {
     Key::new(text).expect("`key_text` is not empty, and files are checked when they are read")
 }

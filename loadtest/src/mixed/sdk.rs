@@ -5,7 +5,7 @@ use tributary_client::{
     AskError, Client, ItemError, ItemResult, LookupError, Payment, PaymentDraft, Request,
 };
 
-use super::keys::{key_of, key_text};
+use super::keys::key_of_item;
 use super::{Answer, Item, MixedLoad, Step};
 
 /// Most payments whose proofs one request reads at once.
@@ -59,7 +59,7 @@ impl MixedLoad {
 
     fn identified(&self, request: Request, item: &Item) -> Request {
         let request = request.with_id(item.payment.id);
-        if self.has_keys { request.with_key(key_of(&key_text(item))) } else { request }
+        if self.has_keys { request.with_key(key_of_item(item)) } else { request }
     }
 }
 

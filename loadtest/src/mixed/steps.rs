@@ -12,7 +12,7 @@ use crate::arguments::Load;
 
 /// With this many open holds, the oldest one ends early. Each takes 160 bytes here.
 const OPEN_HOLDS_MAX: usize = 4 << 20;
-/// Payments that are kept to be refunded. The oldest of them is refunded first.
+/// Payments that are kept to be refunded.
 const REFUNDABLE_MAX: usize = 1 << 16;
 
 pub struct Steps {
@@ -27,6 +27,8 @@ pub struct Steps {
     /// Each with the time at which it is to end, ascending.
     open_holds: VecDeque<(Instant, Item)>,
     refundable: VecDeque<Item>,
+    /// Whether refunds pick old payments at random, instead of recent ones in order.
+    scatters_refunds: bool,
 }
 
 impl Steps {
@@ -41,16 +43,20 @@ impl Steps {
             hold_time: load.terms.hold_time(),
             open_holds: VecDeque::new(),
             refundable: VecDeque::new(),
+            scatters_refunds: load.terms.is_checkout(),
         }
     }
 
     /// An item stays a payment if there is nothing to refund yet, and no hold to end.
     pub fn assign(&mut self, items: &mut [Item], now: Instant) {
+        if self.hold_percent + self.refund_percent == 0 {
+            return;
+        }
         for item in items.iter_mut().filter(|item| item.payment.kind == PaymentKind::Payment) {
             let share = self.random.random_range(0..self.payment_percent);
             let is_full = self.open_holds.len() >= OPEN_HOLDS_MAX;
             let is_refund = share < self.refund_percent;
-            if is_refund && let Some(paid) = self.refundable.pop_front() {
+            if is_refund && let Some(paid) = self.take_refundable() {
                 *item = item.following(paid, Step::Refund(paid.payment.id));
             } else if !is_refund && !is_full && share < self.refund_percent + self.hold_percent {
                 item.step = Step::Hold;
@@ -76,6 +82,9 @@ impl Steps {
                     if self.refund_percent > 0 && item.payment.kind == PaymentKind::Payment =>
                 {
                     if self.refundable.len() == REFUNDABLE_MAX {
+                        if self.scatters_refunds {
+                            continue;
+                        }
                         self.refundable.pop_front();
                     }
                     self.refundable.push_back(done);
@@ -83,6 +92,12 @@ impl Steps {
                 _ => {}
             }
         }
+    }
+
+    fn take_refundable(&mut self) -> Option<Item> {
+        let among = if self.scatters_refunds { self.refundable.len() } else { 0 };
+        let place = if among > 1 { self.random.random_range(0..among) } else { 0 };
+        self.refundable.swap_remove_front(place)
     }
 
     pub fn take_open_holds(&mut self) -> Vec<Item> {
@@ -108,6 +123,21 @@ mod tests {
     use crate::arguments::Arguments;
     use crate::samples::parties;
     use crate::workload::{Mix, Workload};
+
+    #[test]
+    fn a_checkout_refunds_scattered_payments_once() {
+        let line = "loadtest --profile checkout --gateway http://localhost --api-key-file k";
+        let load = Arguments::try_parse_from(line.split_whitespace()).unwrap().load;
+        let items = Workload::new(Arc::new(parties()), Mix::of(&load), 1).items(&(0..10), 1_000);
+        let mut steps = Steps::new(&load);
+        steps.refundable.extend(&items);
+        let place = |paid: Item| items.iter().position(|it| it.payment == paid.payment).unwrap();
+        let mut places: Vec<_> =
+            std::iter::from_fn(|| steps.take_refundable()).map(place).collect();
+        assert!(places.windows(2).filter(|it| it[0].abs_diff(it[1]) < 10).count() < 100);
+        places.sort_unstable();
+        assert!(places.into_iter().eq(0..1_000));
+    }
 
     #[test]
     fn shares_are_those_of_the_arguments_and_nothing_ends_twice_or_early() {
