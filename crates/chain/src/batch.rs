@@ -136,6 +136,20 @@ impl Batch {
         self.operations.len() + self.payments.len()
     }
 
+    pub(crate) fn decode_without_attachments(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let batch = Self::decode_up_to_attachments(reader)?;
+        skip_attachments(reader)?;
+        Ok(Self { signature: Signature::decode(reader)?, ..batch })
+    }
+
+    fn decode_up_to_attachments(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut batch = Self::empty(ChainId::decode(reader)?, InstitutionId::decode(reader)?);
+        batch.key = PublicKey::decode(reader)?;
+        batch.operations = decode_list(reader, "operations", BATCH_OPERATIONS_MAX)?;
+        batch.payments = decode_list(reader, "payments", BATCH_PAYMENTS_MAX)?;
+        Ok(batch)
+    }
+
     /// Encodes everything before the bytes of the payments, including their number.
     fn encode_before_payments(&self, out: &mut Vec<u8>) {
         self.chain.encode(out);
@@ -166,10 +180,7 @@ impl Encode for Batch {
 impl Decode for Batch {
     const BYTES_MIN: usize = 2 + 4 + 32 + 12 + 64;
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut batch = Self::empty(ChainId::decode(reader)?, InstitutionId::decode(reader)?);
-        batch.key = PublicKey::decode(reader)?;
-        batch.operations = decode_list(reader, "operations", BATCH_OPERATIONS_MAX)?;
-        batch.payments = decode_list(reader, "payments", BATCH_PAYMENTS_MAX)?;
+        let mut batch = Self::decode_up_to_attachments(reader)?;
         (batch.owner_signatures, batch.terms) = attachments::decode(reader)?;
         batch.signature = Signature::decode(reader)?;
         let ascending =

@@ -65,6 +65,19 @@ impl Body {
         Ok(Self { clocks, deliveries, batches: Vec::new(), step })
     }
 
+    /// Decodes a body, but leaves out the terms and owner signatures of its batches.
+    ///
+    /// # Errors
+    /// [`DecodeError`].
+    pub fn decode_without_attachments(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new(bytes);
+        let mut body = Self::decode_up_to_batches(&mut reader)?;
+        for _ in 0..reader.count("batches", BODY_BATCHES_MAX, Batch::BYTES_MIN)? {
+            body.batches.push(Batch::decode_without_attachments(&mut reader)?);
+        }
+        reader.finish().map(|()| body)
+    }
+
     /// Whether the body contains no deliveries and no batches.
     #[must_use]
     pub fn is_time_only(&self) -> bool {

@@ -4,6 +4,7 @@
 //! costs nothing more, and histories and proofs have the same records for all payments.
 
 mod encoding;
+pub(crate) mod list;
 
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
@@ -12,6 +13,7 @@ use tributary_types::{
     TimeMs, canonical,
 };
 
+pub use self::list::TermsOfAll;
 use crate::certificate::Certificate;
 pub use crate::features::exchange::path::{
     ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, by_accounts, end_to_end,
@@ -47,8 +49,6 @@ pub struct PaymentTerms {
     pub payment: u32,
     pub terms: Terms,
 }
-
-canonical!(PaymentTerms { payment: u32, terms: Terms });
 
 /// An idempotency key. While the chain keeps it, the same payer's payments with this key get the
 /// first one's outcome, whatever their ids.
@@ -402,6 +402,9 @@ pub fn is_in_order(list: &[PaymentTerms], payments: usize) -> bool {
 /// The terms of the payment at `index`. The list must be in order.
 #[must_use]
 pub fn find(list: &[PaymentTerms], index: u32) -> Option<&Terms> {
-    let place = list.binary_search_by_key(&index, |entry| entry.payment).ok()?;
+    let place = match list.get(index as usize) {
+        Some(entry) if entry.payment == index => index as usize,
+        _ => list.binary_search_by_key(&index, |entry| entry.payment).ok()?,
+    };
     Some(&list[place].terms)
 }

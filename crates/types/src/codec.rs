@@ -45,6 +45,14 @@ pub trait Encode {
         BYTES_EXPECTED
     }
 
+    /// Like [`Encode::bytes_estimate`], for several values. Most take about their size in memory.
+    fn bytes_estimate_of_all(values: &[Self]) -> usize
+    where
+        Self: Sized,
+    {
+        size_of_val(values)
+    }
+
     fn to_bytes(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.bytes_estimate());
         self.encode(&mut out);
@@ -204,7 +212,7 @@ impl<T: Encode> Encode for Vec<T> {
     }
 
     fn bytes_estimate(&self) -> usize {
-        size_of::<u32>() + size_of_val(self.as_slice())
+        size_of::<u32>() + T::bytes_estimate_of_all(self)
     }
 }
 
@@ -250,8 +258,7 @@ pub fn encode_count(count: usize, out: &mut Vec<u8>) {
 /// If the list is longer than `u32::MAX`. No list in memory is that long.
 pub fn encode_list<T: Encode>(list: &[T], out: &mut Vec<u8>) {
     encode_count(list.len(), out);
-    // About the size of most elements. This avoids repeated growth.
-    out.reserve(size_of_val(list));
+    out.reserve(T::bytes_estimate_of_all(list));
     T::encode_each(list, out);
 }
 

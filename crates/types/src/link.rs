@@ -78,7 +78,8 @@ impl Receipt {
         if self.replay || !(self.code.is_committed() || self.code.is_pending()) {
             return None;
         }
-        let bits = self.detail.get();
+        // Most receipts have no detail, and the error for an invalid id is costly to build.
+        let bits = Some(self.detail.get()).filter(|bits| *bits != 0)?;
         let id = PaymentId::from_bytes((bits & !KIND_BITS | UUID_VERSION).to_be_bytes()).ok()?;
         match (bits & KIND_BITS) >> KIND_SHIFT {
             1 => Some(Link::RefundOf(id)),

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::signers::KeySignature;
-use tributary_chain::terms::PaymentTerms;
+use tributary_chain::terms::{PaymentTerms, TermsOfAll};
 use tributary_chain::trust::PeerName;
 use tributary_chain::{Operation, SealedBatch, batch::OwnerSignature};
 use tributary_ledger::proof::RoutesProof;
@@ -22,6 +22,17 @@ use crate::refusal::RefusalCause;
 pub const REQUEST_PAYMENTS_MAX: usize = 8_192;
 /// Most operations of one request.
 pub const REQUEST_OPERATIONS_MAX: usize = 4_096;
+
+/// Encodes a [`RouterRequest::PayWithTerms`] without a copy of the terms.
+#[must_use]
+pub fn encode_pay_with_terms(
+    payments: Vec<PaymentRecord>,
+    owner_signatures: Vec<OwnerSignature>,
+    terms: TermsOfAll<'_>,
+) -> Vec<u8> {
+    const VARIANT: u32 = 7;
+    crate::encode(&(VARIANT, Canonical(payments), Canonical(owner_signatures), Canonical(terms)))
+}
 
 /// A request of a front-end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,10 +3,10 @@
 //! The list of terms is present only if it is not empty. The highest bit of the count of signatures
 //! says so. A batch without terms therefore has the bytes that it had before there were terms.
 
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
+use tributary_types::codec::{Decode, DecodeError, Encode, Reader, encode_list};
 
 use super::{BATCH_PAYMENTS_MAX, OwnerSignature};
-use crate::terms::{PaymentTerms, further_legs};
+use crate::terms::{PaymentTerms, list};
 
 const HAS_TERMS: u32 = 1 << 31;
 
@@ -22,7 +22,8 @@ pub(super) fn encode(signatures: &[OwnerSignature], terms: &[PaymentTerms], out:
 pub(super) fn decode(
     reader: &mut Reader<'_>,
 ) -> Result<(Vec<OwnerSignature>, Vec<PaymentTerms>), DecodeError> {
-    let (bytes, terms) = read(reader)?;
+    let (bytes, count) = read_up_to_terms(reader)?;
+    let terms = PaymentTerms::decode_each(reader, count)?;
     let count = bytes.len() / OwnerSignature::BYTES_MIN;
     Ok((OwnerSignature::decode_each(&mut Reader::new(bytes), count)?, terms))
 }
@@ -33,11 +34,12 @@ pub(super) fn decode(
 /// # Errors
 /// [`DecodeError`] if the bytes are not canonical.
 pub fn skip_attachments(reader: &mut Reader<'_>) -> Result<usize, DecodeError> {
-    read(reader).map(|(_, terms)| further_legs(&terms))
+    let (_, count) = read_up_to_terms(reader)?;
+    list::skip(reader, count)
 }
 
-/// The bytes of the signatures, and the terms.
-fn read<'a>(reader: &mut Reader<'a>) -> Result<(&'a [u8], Vec<PaymentTerms>), DecodeError> {
+/// The bytes of the signatures, and the number of terms.
+fn read_up_to_terms<'a>(reader: &mut Reader<'a>) -> Result<(&'a [u8], usize), DecodeError> {
     let (head, what) = (u32::decode(reader)?, "owner signatures");
     let found = (head & !HAS_TERMS) as usize;
     if found > BATCH_PAYMENTS_MAX {
@@ -45,10 +47,10 @@ fn read<'a>(reader: &mut Reader<'a>) -> Result<(&'a [u8], Vec<PaymentTerms>), De
     }
     let signatures = reader.take(found * OwnerSignature::BYTES_MIN, what)?;
     if head & HAS_TERMS == 0 {
-        return Ok((signatures, Vec::new()));
+        return Ok((signatures, 0));
     }
-    let terms = decode_list(reader, "terms", BATCH_PAYMENTS_MAX)?;
-    if terms.is_empty() {
+    let terms = reader.count("terms", BATCH_PAYMENTS_MAX, PaymentTerms::BYTES_MIN)?;
+    if terms == 0 {
         return Err(DecodeError::Invalid { what: "number of terms", value: 0 });
     }
     Ok((signatures, terms))

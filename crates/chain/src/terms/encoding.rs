@@ -6,8 +6,8 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
 use super::{CallerKey, Leg, Purpose, SPLIT_LEGS_MAX, SplitCapture, Terms};
 
 const NO_KEY: u8 = 0;
-const KEY: u8 = 1;
-const KEY_AND_ALIAS: u8 = 2;
+pub(super) const KEY: u8 = 1;
+pub(super) const KEY_AND_ALIAS: u8 = 2;
 /// A bit beside the form of the key: a fingerprint follows the purpose.
 const WITH_DOCUMENT: u8 = 4;
 /// These follow in the order of their bits.
@@ -63,6 +63,7 @@ impl Decode for Terms {
 
 /// Without the alias, which [`Terms`] encodes after it.
 impl Encode for CallerKey {
+    #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
         (self.hash, self.keep_ms).encode(out);
     }
@@ -71,12 +72,13 @@ impl Encode for CallerKey {
 impl Decode for CallerKey {
     const BYTES_MIN: usize = u128::BYTES_MIN + u64::BYTES_MIN;
 
+    #[inline]
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self { hash: u128::decode(reader)?, keep_ms: u64::decode(reader)?, alias: None })
     }
 }
 
-const PLAIN: u8 = 0;
+pub(super) const PLAIN: u8 = 0;
 const REFUND: u8 = 1;
 const HOLD: u8 = 2;
 const CAPTURE: u8 = 3;
@@ -104,6 +106,7 @@ impl Purpose {
 }
 
 impl Encode for Purpose {
+    #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
         let (tag, value): (u8, &dyn Encode) = match self {
             Self::Plain => return out.push(PLAIN),

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 use proptest::sample::Index;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, OwnerSignature};
-use tributary_chain::terms::{PaymentTerms, Terms};
-use tributary_chain::{Batch, SealedBatch};
+use tributary_chain::terms::{CallerKey, PaymentTerms, Purpose, Terms, TermsOfAll};
+use tributary_chain::{Batch, Body, SealedBatch};
 use tributary_types::codec::{DecodeError, Encode, decode_exact};
 use tributary_types::{ChainId, Domain, InstitutionId};
 
@@ -125,4 +125,57 @@ fn more_payments_or_operations_than_the_limit_are_refused_before_decoding() {
     check(operations_at, BATCH_OPERATIONS_MAX, "operations");
     check(payments_at, BATCH_PAYMENTS_MAX, "payments");
     check(payments_at + 4, BATCH_PAYMENTS_MAX, "owner signatures");
+}
+
+fn keyed(count: usize) -> Batch {
+    let key = CallerKey::new("order", 5);
+    let keys = (0..).zip([key, key.with_alias("other")].into_iter().cycle()).take(count);
+    let terms = keys.map(|(payment, key)| PaymentTerms {
+        payment,
+        terms: Terms::new(Some(key), Purpose::Plain),
+    });
+    Batch {
+        operations: vec![],
+        payments: vec![sample::record(1); count],
+        terms: terms.collect(),
+        ..signed(&[])
+    }
+}
+
+#[test]
+fn no_buffer_of_a_keyed_batch_grows() {
+    let batch = keyed(BATCH_PAYMENTS_MAX - 1);
+    let bytes = batch.to_bytes();
+    assert_eq!(bytes.capacity(), batch.bytes_estimate());
+    let decoded: Batch = decode_exact(&bytes).unwrap();
+    assert_eq!((decoded.terms.capacity(), &decoded), (batch.terms.len(), &batch));
+    let owned = batch.terms.to_bytes();
+    assert!(owned.capacity() < 2 * owned.len());
+    assert_eq!(TermsOfAll(batch.terms.iter().map(|it| &it.terms).collect()).to_bytes(), owned);
+}
+
+#[test]
+fn a_list_of_keys_decodes_like_single_terms_whichever_byte_changes() {
+    let bytes = keyed(3).terms.to_bytes();
+    for (place, value) in
+        (0..bytes.len()).flat_map(|place| (0..=u8::MAX).map(move |it| (place, it)))
+    {
+        let mut changed = bytes.clone();
+        changed[place] = value;
+        for input in [&changed[..], &changed[..=place]] {
+            let list = decode_exact::<Vec<PaymentTerms>>(input);
+            let pairs = list.map(|all| all.into_iter().map(|it| (it.payment, it.terms)).collect());
+            assert_eq!(pairs, decode_exact::<Vec<(u32, Terms)>>(input));
+        }
+    }
+}
+
+#[test]
+fn a_body_without_attachments_keeps_everything_else() {
+    let body = |batches| Body { clocks: vec![], deliveries: vec![], batches, step: None };
+    let mut batch = keyed(4);
+    batch.terms[2].terms.purpose = Purpose::Hold { duration_ms: 1 };
+    let bytes = body(vec![batch.clone(), signed(&[])]).to_bytes();
+    batch.terms.clear();
+    assert_eq!(Body::decode_without_attachments(&bytes), Ok(body(vec![batch, signed(&[])])));
 }

@@ -185,7 +185,10 @@ impl SplitRequest {
         let mut routed = RoutedPart::default();
         routed.items.reserve_exact(self.part_size);
         match &self.items {
-            Items::Payments { .. } => routed.part.payments.reserve_exact(self.part_size),
+            Items::Payments { terms, .. } => {
+                routed.part.payments.reserve_exact(self.part_size);
+                routed.part.terms.reserve_exact(self.part_size.min(terms.len()));
+            }
             Items::Operations { .. } => routed.part.operations.reserve_exact(self.part_size),
         }
         routed
