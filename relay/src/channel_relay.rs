@@ -138,7 +138,7 @@ impl ChannelRelay {
         Ok(cursor)
     }
 
-    /// Asks a replica of the source chain permanentlyything after `cursor`. `None` if nothing was sent
+    /// Asks a replica of the source chain for everything after `cursor`. `None` if nothing was sent
     /// within [`OUTGOING_WAIT_MS`].
     async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, String> {
         // The relay is not ready before the first reply, so an idle chain must not delay that one.

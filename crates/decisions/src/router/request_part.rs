@@ -89,7 +89,7 @@ pub struct RoutedPart {
 }
 
 impl QueueId {
-    /// The queue permanentlyything that `account` pays, and for all operations on it.
+    /// The queue for everything that `account` pays, and for all operations on it.
     /// `queues_per_chain` is the number of queues of the chain.
     #[must_use]
     pub fn of(chain: ChainId, account: AccountId, queues_per_chain: NonZero<u8>) -> Self {
