@@ -5,6 +5,7 @@
 //! (docs/internals/profiling.md). So the program's arguments decide, before `main` and for good.
 
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::ffi::{c_int, c_long};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -13,6 +14,16 @@ use mimalloc::MiMalloc;
 /// Arguments, or names of the program, that stand for a role with mimalloc. If such a word means
 /// something else, the program works all the same.
 const MIMALLOC_ROLES: [&str; 4] = ["router", "loadtest", "gateway", "api"];
+
+/// How often mimalloc returns free memory to the system. The buffers of the next batches must then
+/// be mapped and zeroed again, which its default would cause every second.
+const PURGE_DELAY_MS: c_long = 10_000;
+/// The number of `mi_option_purge_delay` in `mimalloc.h`.
+const PURGE_DELAY_OPTION: c_int = 15;
+
+unsafe extern "C" {
+    fn mi_option_set_default(option: c_int, value: c_long);
+}
 
 /// Set before `main`. Memory must return to the allocator that it came from, so this never changes
 /// while there is any.
@@ -27,9 +38,12 @@ fn choose_allocator() {
         name.is_some_and(|name| MIMALLOC_ROLES.iter().any(|role| name == *role))
     });
     IS_MIMALLOC.store(is_mimalloc, Ordering::Relaxed);
+    // SAFETY: it only stores a number, and no other thread runs yet.
+    unsafe { mi_option_set_default(PURGE_DELAY_OPTION, PURGE_DELAY_MS) };
 }
 
 /// Whether this process uses mimalloc.
+#[inline]
 #[must_use]
 pub fn is_mimalloc() -> bool {
     IS_MIMALLOC.load(Ordering::Relaxed)
