@@ -22,7 +22,7 @@
 use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
-use tributary_chain::terms::{PaymentTerms, Terms};
+use tributary_chain::terms::TermsOfAll;
 use tributary_decisions::sdk::headroom::{HeadroomWait, Next, OnNoHeadroom};
 use tributary_decisions::sdk::undecided::{
     ItemError, ItemFailure, ItemResult, ResultWithCause, RoundFailure, Undecided, without_causes,
@@ -30,7 +30,9 @@ use tributary_decisions::sdk::undecided::{
 use tributary_ledger::outcome::Subject;
 use tributary_transport::Backoff;
 use tributary_types::{OutcomeCode, PaymentRecord, TimeMs};
-use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
+use tributary_wire::router::{
+    REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest, encode_pay_with_terms,
+};
 use tributary_wire::{BatchOutcomes, Canonical, encode};
 
 use crate::connect::routers::{Attempt, has_error};
@@ -115,11 +117,10 @@ impl Client {
         requests: &[impl Submittable],
     ) -> impl Future<Output = Vec<ResultWithCause>> {
         let times = requests.iter().map(|it| it.parts().0.id.time()).collect();
-        let fitting = requests.iter().map_while(|it| it.parts().1).map(fitting_in_a_round).min();
         let encoded = |round: &[usize]| encode_round(requests, round);
         self.submit_rounds(
             times,
-            Some(fitting.unwrap_or(REQUEST_PAYMENTS_MAX)),
+            Some(fitting_together(requests, REQUEST_PAYMENTS_MAX)),
             encoded,
             |index| Some(*requests[index].parts().0),
             Undecided::finish_with_causes,
@@ -217,26 +218,25 @@ fn has_terms(request: &impl Submittable) -> bool {
     request.parts().1.is_some()
 }
 
-/// How many requests with such terms one message to a router can have.
-fn fitting_in_a_round(terms: &Terms) -> usize {
-    let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
-    by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
+/// How many of the largest of these requests fit a message or batch of `payments_max` payments.
+pub(super) fn fitting_together(requests: &[impl Submittable], payments_max: usize) -> usize {
+    let (mut legs, mut bytes) = (1, 1);
+    for terms in requests.iter().filter_map(|it| it.parts().1) {
+        (legs, bytes) = (legs.max(1 + terms.further_legs()), bytes.max(terms.bytes_max()));
+    }
+    (payments_max / legs).min(BATCH_TERMS_BYTES_MAX / bytes).max(1)
 }
 
 /// Encodes the requests with the indexes in `round`. All have terms, or none has.
 fn encode_round(requests: &[impl Submittable], round: &[usize]) -> Bytes {
     let chosen = || round.iter().map(|index| &requests[*index]);
     let (records, signatures) = split(chosen());
+    let terms: Vec<_> = chosen().map_while(|it| it.parts().1).collect();
+    if !terms.is_empty() {
+        return encode_pay_with_terms(records, signatures, TermsOfAll(terms)).into();
+    }
     let (payments, owner_signatures) = (Canonical(records), Canonical(signatures));
-    let terms = (0..).zip(chosen().map_while(|it| it.parts().1.cloned()));
-    let terms: Vec<_> = terms.map(|(payment, terms)| PaymentTerms { payment, terms }).collect();
-    let request = match terms.is_empty() {
-        true => RouterRequest::Pay { payments, owner_signatures },
-        false => {
-            RouterRequest::PayWithTerms { payments, owner_signatures, terms: Canonical(terms) }
-        }
-    };
-    encode(&request).into()
+    encode(&RouterRequest::Pay { payments, owner_signatures }).into()
 }
 
 /// The payments and the owner signatures, as messages and batches have them.

@@ -143,7 +143,7 @@ impl Setup {
 /// The ids in a payment request.
 pub fn ids(request: &RouterRequest) -> Vec<PaymentId> {
     match request {
-        RouterRequest::Pay { payments, .. } => {
+        RouterRequest::Pay { payments, .. } | RouterRequest::PayWithTerms { payments, .. } => {
             payments.0.iter().map(|record| record.parse().unwrap().id).collect()
         }
         other => panic!("{other:?}"),

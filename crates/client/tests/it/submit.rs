@@ -5,8 +5,8 @@ use std::time::Duration;
 use tributary_chain::SealedBatch;
 use tributary_chain::operation::FloatPolicy;
 use tributary_client::{
-    AccountClass, AccountId, AccountName, Action, Amount, BlockHeight, Client, ItemError,
-    OutcomeCode, PaymentDraft, PaymentKind, Receipt, Signer, SigningKey,
+    AccountClass, AccountId, AccountName, Action, Amount, BlockHeight, Client, ItemError, Key,
+    OutcomeCode, PaymentDraft, PaymentKind, Receipt, Request, Signer, SigningKey,
 };
 use tributary_types::Slot;
 use tributary_wire::node::Submitted;
@@ -270,4 +270,48 @@ async fn a_signer_makes_the_batches_of_its_key_or_names_its_device() {
     let away = Signer::in_device(&uri.parse().unwrap()).unwrap();
     let error = client.sign_batches_with(&away, &drafts).await.unwrap_err().to_string();
     assert!(error.starts_with("key device pkcs11:object=a: its library"), "{error}");
+}
+
+#[tokio::test]
+async fn keyed_batches_fall_back_to_the_router_only_with_the_payments_that_need_it() {
+    let key = Key::new("order").unwrap();
+    let refused = || Err(RouterError::Refused("the rules lack aliases".to_owned()));
+    for (key, last, resent) in [
+        (key, Ok(OutcomeCode::Committed), 0),
+        (key, Ok(OutcomeCode::Moved), 1),
+        (key, Ok(OutcomeCode::NoHeadroom), 1),
+        (key, refused(), 0),
+        (key.with_alias("other"), refused(), 2),
+    ] {
+        let (setup, is_paid) = (Setup::new(), last.is_ok() || resent > 0);
+        let (listener, router) = setup.router(move |request| match (request, last.clone()) {
+            (RouterRequest::Forward(batch), Ok(code)) => {
+                let mut submitted = executed(&batch.0);
+                submitted.receipts[1].code = code;
+                Some(RouterReply::Submitted(submitted))
+            }
+            (RouterRequest::Forward(_), Err(error)) => Some(RouterReply::Error(error)),
+            (RouterRequest::PayWithTerms { .. }, _) => commit_all(request),
+            _ => Some(RouterReply::Error(RouterError::Refused("no reads".to_owned()))),
+        });
+        let (client, signer) = (setup.client(&[&listener]).await, SigningKey::from_seed([5; 32]));
+        let requests = [0, 1]
+            .map(|slot| Request::from(draft(slot)).with_key(key).signed(client.cluster(), &signer));
+        let batch = client.sign_requests(&signer, &requests).unwrap().remove(0);
+        assert!(batch.is_signed(client.cluster()) && batch.terms[1].terms == *requests[1].terms());
+        for result in client.submit_batch_with_fallback(&batch).await {
+            assert_eq!(result.is_ok_and(|it| it.receipt.code.is_committed()), is_paid);
+        }
+        let mut sent = Vec::new();
+        for request in router.asked() {
+            if let RouterRequest::PayWithTerms { payments, owner_signatures, terms } = request {
+                assert_eq!(
+                    (&terms.0[..], owner_signatures.0.len()),
+                    (&batch.terms[..resent], resent)
+                );
+                sent.extend(payments.0);
+            }
+        }
+        assert_eq!(sent, batch.payments[2 - resent..]);
+    }
 }
