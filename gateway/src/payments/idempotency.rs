@@ -37,6 +37,9 @@ fn bare(text: &str) -> Option<String> {
 }
 
 fn quote(text: &str) -> String {
+    if !text.bytes().any(|byte| matches!(byte, b'"' | b'\\')) {
+        return ["\"", text, "\""].concat();
+    }
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
     for character in text.chars() {

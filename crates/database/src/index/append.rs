@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tributary_types::{ExchangeStep, OutcomeCode, PaymentKind, TimeMs};
 
-use super::changes::Changes;
+use super::changes::{Changes, inserts};
 use super::entry::Identity;
 use super::lookup::without_numbers;
 use super::waits::{Wait, extend_spans};
@@ -115,15 +115,17 @@ fn spans(progress: &mut Progress, events: &[Entry]) -> Vec<Sql> {
         let times = spans.entry(number >> SPAN_BITS).or_insert((event.time, event.time));
         *times = (event.time.min(times.0), progress.latest);
     }
-    let statements = spans.into_iter().flat_map(|(span, (earliest, latest))| {
-        let insert = sql!(
-            "INSERT INTO index_spans (span, earliest, latest) VALUES (?, ?, ?) \
-             ON CONFLICT (span) DO UPDATE SET latest = excluded.latest",
-            span,
-            earliest,
-            latest
-        );
-        [sql!("UPDATE index_spans SET earliest = ? WHERE earliest > ?", earliest, earliest), insert]
+    let mut spans: Vec<_> = spans.into_iter().collect();
+    let Some(&(_, (mut first, _))) = spans.last() else { return Vec::new() };
+    for (_, (earliest, _)) in spans.iter_mut().rev() {
+        first = first.min(*earliest);
+        *earliest = first;
+    }
+    let update = sql!("UPDATE index_spans SET earliest = ? WHERE earliest > ?", first, first);
+    let head = "INSERT INTO index_spans (span, earliest, latest) VALUES";
+    let inserts = inserts(head, "(?,?,?)", &spans, |sql, (span, (earliest, latest))| {
+        sql.with(span).with(earliest).with(latest)
     });
-    statements.collect()
+    let tail = "ON CONFLICT (span) DO UPDATE SET latest = excluded.latest";
+    [update].into_iter().chain(inserts.into_iter().map(|it| it.and(sql!(tail)))).collect()
 }

@@ -15,8 +15,9 @@ const STATEMENT_ROWS: [usize; 4] = [512, 64, 8, 1];
 
 #[derive(Default)]
 pub(super) struct Changes {
-    stored: BTreeMap<i64, Entry>,
-    entries: BTreeMap<i64, Entry>,
+    stored: BTreeMap<i64, Box<Entry>>,
+    /// Boxed, because a tree moves its values as it grows.
+    entries: BTreeMap<i64, Box<Entry>>,
     /// Of the entries that a later event can name. A merchant can use an id once on each chain.
     numbers: HashMap<Identity, Vec<i64>>,
 }
@@ -25,7 +26,7 @@ impl Changes {
     /// Adds entries as the database has them.
     pub(super) fn load(&mut self, stored: Vec<(i64, Entry)>) {
         for (number, entry) in stored {
-            if self.stored.insert(number, entry).is_none() {
+            if self.stored.insert(number, Box::new(entry)).is_none() {
                 self.add(number, entry);
             }
         }
@@ -36,7 +37,7 @@ impl Changes {
         if code.is_pending() || code == OutcomeCode::Held || entry.hold.is_some() {
             self.numbers.entry(entry.identity()).or_default().push(number);
         }
-        self.entries.insert(number, entry);
+        self.entries.insert(number, Box::new(entry));
     }
 
     pub(super) fn remove(&mut self, number: i64) {
@@ -65,7 +66,7 @@ impl Changes {
         fits: impl Fn(&Entry) -> bool,
     ) -> Option<(i64, &mut Entry)> {
         let mut numbers = self.numbers.get(&identity)?.iter();
-        let number = numbers.find(|number| self.entries.get(*number).is_some_and(&fits))?;
+        let number = numbers.find(|number| self.entries.get(*number).is_some_and(|it| fits(it)))?;
         Some((*number, self.entries.get_mut(number)?))
     }
 
@@ -87,17 +88,22 @@ impl Changes {
             }));
         }
         let head = "INSERT INTO index_payments (number, id_key, parent_key, entry) VALUES";
-        all.extend(inserts(head, &new, |(number, it)| {
-            sql!("(?,?,?,?)", number, id_key(it.identity()), it.parent().map(id_key), it)
+        all.extend(inserts(head, "(?,?,?,?)", &new, |sql, (number, it)| {
+            sql.with(number).with(&id_key(it.identity())).with(&it.parent().map(id_key)).with(it)
         }));
         let head = "INSERT INTO index_terms (term, number) VALUES";
-        all.extend(inserts(head, &new_terms, |(term, number)| sql!("(?,?)", term, number)));
+        all.extend(inserts(head, "(?,?)", &new_terms, |sql, (term, number)| {
+            sql.with(term).with(number)
+        }));
         let holds: Vec<_> =
             new.into_iter().filter(|it| it.1.outcome == OutcomeCode::Held).collect();
         let head = "INSERT INTO index_holds (number, is_open, ends, expiry) VALUES";
-        all.extend(inserts(head, &holds, |(number, hold)| {
+        all.extend(inserts(head, "(?,?,?,?)", &holds, |sql, (number, hold)| {
             let ends = hold.end.map(|end| end.time).or(hold.held_until());
-            sql!("(?,?,?,?)", number, hold.is_open_hold(), ends, hold.expiry().map(|it| it.0))
+            sql.with(number)
+                .with(&hold.is_open_hold())
+                .with(&ends)
+                .with(&hold.expiry().map(|it| it.0))
         }));
         all
     }
@@ -111,11 +117,11 @@ pub(super) fn deletions(numbers: &[i64]) -> Vec<Sql> {
 }
 
 fn without<'a>(
-    all: &'a BTreeMap<i64, Entry>,
-    others: &BTreeMap<i64, Entry>,
+    all: &'a BTreeMap<i64, Box<Entry>>,
+    others: &BTreeMap<i64, Box<Entry>>,
 ) -> Vec<(i64, &'a Entry)> {
-    let all = all.iter().map(|(number, entry)| (*number, entry));
-    all.filter(|(number, entry)| others.get(number) != Some(*entry)).collect()
+    let changed = all.iter().filter(|(number, entry)| others.get(number) != Some(*entry));
+    changed.map(|(number, entry)| (*number, &**entry)).collect()
 }
 
 /// In this order, a transaction visits each page of the table once.
@@ -125,12 +131,19 @@ fn sorted_terms(entries: &[(i64, &Entry)]) -> Vec<(i64, i64)> {
     all
 }
 
-fn inserts<T>(head: &'static str, mut rows: &[T], values: impl Fn(&T) -> Sql) -> Vec<Sql> {
+/// `bind` adds the values for the `placeholders` of one row.
+pub(super) fn inserts<T>(
+    head: &'static str,
+    placeholders: &'static str,
+    mut rows: &[T],
+    bind: impl Fn(Sql, &T) -> Sql,
+) -> Vec<Sql> {
     let mut statements = Vec::new();
     for count in STATEMENT_ROWS {
         let chunks = rows.chunks_exact(count);
         rows = chunks.remainder();
-        statements.extend(chunks.map(|some| sql!(head).and_list(some.iter().map(&values))));
+        let text = || format!("{head} {}", vec![placeholders; count].join(","));
+        statements.extend(chunks.map(|some| some.iter().fold(Sql::of_schema(text()), &bind)));
     }
     statements
 }
