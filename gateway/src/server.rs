@@ -167,6 +167,7 @@ impl Gateway {
         if timeout(STOP_WAIT_MAX, stopping.closed()).await.is_err() {
             tracing::warn!("{} connections end without a reply", stopping.receiver_count());
         }
+        self.api.texts.flush().await;
         if timeout_at(deadline, finishing.join_all()).await.is_err() {
             tracing::warn!("webhooks or the index have not finished: their leases will run out");
         }

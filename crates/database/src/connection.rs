@@ -15,6 +15,11 @@ use crate::error::{Error, Result, within};
 use crate::pool::{Pool, WAIT_MAX};
 use crate::sql::{Row, Sql, sql};
 
+#[cfg(test)]
+thread_local! {
+    pub(crate) static STATEMENTS: std::cell::RefCell<Vec<String>> = std::cell::RefCell::default();
+}
+
 pub(crate) struct Transaction(Borrowed);
 
 #[derive(Default)]
@@ -107,6 +112,10 @@ impl Borrowed {
         Box::pin(async move {
             let ended = || Error::Failed("an earlier error has ended the transaction".to_owned());
             let mut connection = self.connection.take().ok_or_else(ended)?;
+            let sql =
+                if self.database.is_postgres() { sql } else { sql.without_statement_journal() };
+            #[cfg(test)]
+            STATEMENTS.with_borrow_mut(|all| all.push(sql.text()));
             let reply = match within(WAIT_MAX, run(&mut connection, sql)).await {
                 Err(late) => return Err(self.database.went_down(late)),
                 Ok(Err(error)) if is_lost(&error) => {

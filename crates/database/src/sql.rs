@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 /// A statement with a `?` for each value, as in `sql!("DELETE FROM people WHERE name = ?", name)`.
 macro_rules! sql {
     ($text:expr $(, $value:expr)* $(,)?) => {
-        $crate::sql::Sql::new($text)$(.with(&$value))*
+        $crate::sql::Sql::of_values($text, vec![$($crate::sql::ToValue::to_value(&$value)),*])
     };
 }
 pub(crate) use sql;
@@ -50,7 +50,11 @@ pub(crate) trait FromColumn: Sized {
 impl Sql {
     /// The text is static, so that no user's text can become SQL.
     pub(crate) const fn new(text: &'static str) -> Self {
-        Self { text: Cow::Borrowed(text), values: Vec::new() }
+        Self::of_values(text, Vec::new())
+    }
+
+    pub(crate) const fn of_values(text: &'static str, values: Vec<Value>) -> Self {
+        Self { text: Cow::Borrowed(text), values }
     }
 
     /// For a text that is made of the names of tables and columns.
@@ -77,8 +81,41 @@ impl Sql {
         })
     }
 
+    /// Appends a list of parts of one form, padded to a power of two with parts whose values are NULL.
+    /// So a statement has few variants, and these stay in the cache of prepared statements.
+    pub(crate) fn and_padded_list(mut self, mut parts: Vec<Self>) -> Self {
+        let (count, Some(first)) = (parts.len().next_power_of_two(), parts.first()) else {
+            return self;
+        };
+        self.values.reserve(count * first.values.len());
+        let nulls = || Self {
+            text: first.text.clone(),
+            values: first.values.iter().map(Value::null).collect(),
+        };
+        let mut padding = (parts.len()..count).map(|_| nulls()).collect();
+        parts.append(&mut padding);
+        self.and_list(parts)
+    }
+
+    /// SQLite copies each page that a statement changes, in order to undo that statement alone. With
+    /// this, a violated constraint undoes the whole transaction, which needs no copies.
+    pub(crate) fn without_statement_journal(mut self) -> Self {
+        if let Some((verb @ ("INSERT" | "UPDATE"), rest)) = self.text.split_once(' ')
+            && !rest.starts_with("OR ")
+        {
+            self.text = [verb, " OR ROLLBACK ", rest].concat().into();
+        }
+        self
+    }
+
+    #[cfg(test)]
+    pub(crate) fn text(&self) -> String {
+        self.text.to_string()
+    }
+
     pub(crate) fn into_parts(self, is_postgres: bool) -> sqlx::Result<(String, AnyArguments)> {
         let mut arguments = AnyArguments::default();
+        arguments.reserve(self.values.len(), 0);
         for value in self.values {
             let added = match value {
                 Value::Number(it) => arguments.add(it),
@@ -88,6 +125,16 @@ impl Sql {
             added.map_err(sqlx::Error::Encode)?;
         }
         Ok((if is_postgres { numbered(&self.text) } else { self.text.into_owned() }, arguments))
+    }
+}
+
+impl Value {
+    const fn null(&self) -> Self {
+        match self {
+            Self::Number(_) => Self::Number(None),
+            Self::Text(_) => Self::Text(None),
+            Self::Bytes(_) => Self::Bytes(None),
+        }
     }
 }
 

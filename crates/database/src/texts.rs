@@ -10,6 +10,7 @@ mod references;
 mod retention;
 mod spool;
 mod values;
+mod writer;
 
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, PaymentId, Reference};
@@ -19,13 +20,14 @@ pub use self::merchants::MerchantSubmission;
 pub use self::references::{ReferenceKey, ReferenceText, inline_text};
 pub use self::spool::{SPOOL_BYTES_MAX, Spool};
 pub use self::values::{Description, Metadata, parse_pair};
+pub use self::writer::TextWriter;
 use crate::sql::{Sql, ToValue, sql};
 use crate::withdrawals::WithdrawalLink;
 use crate::{Database, Result};
 
 /// Every transaction that writes texts takes this lock, so that none passes an erasure.
 const LOCK: &str = "texts";
-const STATEMENT_ROWS_MAX: usize = 500;
+const STATEMENT_ROWS_MAX: usize = 512;
 
 /// What is known of one payment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -120,5 +122,11 @@ fn digest(parts: &[&[u8]]) -> Vec<u8> {
 /// `start`, followed by `IN` and the values. There must be at least one.
 fn among<T: ToValue>(start: &'static str, values: &[T]) -> Sql {
     let values = values.iter().map(|value| sql!("?", value));
-    Sql::new(start).and(sql!("IN (")).and_list(values).and(sql!(")"))
+    Sql::new(start).and(sql!("IN (")).and_padded_list(values.collect()).and(sql!(")"))
+}
+
+/// Completes `INSERT INTO table (columns)`. There must be a row, and no first column may be NULL.
+fn insert(start: &'static str, rows: Vec<Sql>) -> Sql {
+    let all = sql!(start).and(sql!("SELECT * FROM (VALUES")).and_padded_list(rows);
+    all.and(sql!(") AS given WHERE column1 IS NOT NULL"))
 }

@@ -151,7 +151,7 @@ impl Submission {
         self.check_rights(caller)?;
         let (api, _running) = (&caller.api, Running::begin(&caller.api, &self)?);
         if self.texts.is_some() {
-            Box::pin(texts::store(from_ref(&self), caller))
+            Box::pin(texts::store(from_ref(&self), caller, running.count))
                 .await
                 .map_err(|it| self.with_url(it))?;
         }
@@ -193,7 +193,7 @@ impl Submission {
         caller: &Caller,
     ) -> Result<Vec<(usize, Result<Payment, Problem>)>, Problem> {
         if all.iter().any(|it| it.texts.is_some()) {
-            texts::store(all, caller).await?;
+            texts::store(all, caller, 0).await?;
         }
         let (client, deadline) = (caller.client(), caller.deadline());
         let mut open = Vec::new();

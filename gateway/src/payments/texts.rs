@@ -1,24 +1,23 @@
 //! The texts of payments in a gateway.
 //!
-//! `writer` stores descriptions and metadata before their payments are sent. `references` keeps long
+//! The writer stores descriptions and metadata before their payments are sent. `references` keeps long
 //! references without a wait for the database. `read` adds both, and names, to what the API shows.
 
 mod legs;
 mod read;
 mod references;
-mod writer;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tributary_client::{AccountId, PaymentId, wall_clock};
 use tributary_database::Database;
+use tributary_database::texts::TextWriter;
 use tributary_reports::texts::{self, TextError};
 use tributary_reports::times::DAY_MS;
 
 pub use self::read::{FEED_WAIT, READ_WAIT};
 use self::references::References;
-use self::writer::Writer;
 use crate::access::caller::Caller;
 use crate::api::Api;
 use crate::problem::Problem;
@@ -27,14 +26,25 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(3_600);
 
 pub struct TextStore {
-    pub writer: Writer,
+    pub writer: TextWriter,
     pub references: References,
     retention_days: Option<u32>,
 }
 
 impl TextStore {
     pub fn new(database: &Database, retention_days: Option<u32>) -> Self {
-        Self { writer: Writer::new(), references: References::new(database), retention_days }
+        Self {
+            writer: TextWriter::default(),
+            references: References::new(database),
+            retention_days,
+        }
+    }
+
+    /// Records the outcomes of the last payments before the gateway stops.
+    pub async fn flush(&self) {
+        if tokio::time::timeout(texts::READ_TIME_MAX, self.writer.flush()).await != Ok(Ok(())) {
+            tracing::debug!("the outcomes of some submissions are left to the sweep");
+        }
     }
 }
 

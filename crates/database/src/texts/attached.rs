@@ -10,6 +10,7 @@ use tributary_types::{AccountId, PaymentId};
 
 use super::{
     Description, LOCK, Metadata, ReferenceText, STATEMENT_ROWS_MAX, Subject, Texts, among, digest,
+    insert,
 };
 use crate::connection::Transaction;
 use crate::sql::{Json, Row, Sql, sql};
@@ -200,20 +201,22 @@ fn submissions(rows: &[Row]) -> Result<Submissions> {
 }
 
 impl Attachment {
-    fn request(&self) -> Vec<u8> {
-        let id = self.subject.id.to_be_bytes();
-        digest(&[&self.subject.content(), self.key.as_deref().unwrap_or(&id)])
+    /// Returns the columns `content` and `request`.
+    fn hashes(&self) -> (Vec<u8>, Vec<u8>) {
+        let (id, content) = (self.subject.id.to_be_bytes(), self.subject.content());
+        let request = digest(&[&content, self.key.as_deref().unwrap_or(&id)]);
+        (content, request)
     }
 
-    fn values(&self, Stored { turn, is_erased, .. }: Stored) -> Sql {
+    fn values(&self, (content, request): &(Vec<u8>, Vec<u8>), turn: i64, is_erased: bool) -> Sql {
         let key = self.subject.reference_key();
         sql!(
             "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             self.submission,
             self.subject.id,
             self.first_leg,
-            self.subject.content(),
-            self.request(),
+            content,
+            request,
             turn,
             key.account,
             self.subject.reference,
@@ -229,34 +232,33 @@ impl Attachment {
 
 /// The repetition of an erased request is stored as erased.
 async fn attach(transaction: &mut Transaction, all: &[Attachment]) -> Result<()> {
-    let (ids, requests): (Vec<_>, Vec<_>) =
-        all.iter().map(|it| (it.subject.id, it.request())).unzip();
-    let mut known = submissions(&transaction.rows(among(SELECT_STORED, &ids)).await?)?;
-    // A row that was erased from the start has turn 0. It does not prolong the key.
-    let select =
-        "SELECT request, id FROM payment_texts WHERE is_erased = 1 AND turn > 0 AND request";
+    let (ids, hashes): (Vec<_>, Vec<_>) = all.iter().map(|it| (it.subject.id, it.hashes())).unzip();
+    let requests: Vec<_> = hashes.iter().map(|it| &it.1).collect();
+    let by_id = "SELECT id, content, request, turn, is_erased FROM payment_texts WHERE id";
+    let by_request = "UNION ALL SELECT id, content, request, turn, is_erased FROM payment_texts \
+                      WHERE is_erased = 1 AND turn > 0 AND request";
+    // For each id and content: whether a submission is erased, and otherwise the last turn.
+    let mut known = BTreeMap::<(PaymentId, Vec<u8>), (bool, i64)>::new();
     let mut erased = BTreeMap::<Vec<u8>, Vec<PaymentId>>::new();
-    for row in transaction.rows(among(select, &requests)).await? {
-        erased.entry(row.get(0)?).or_default().push(row.get(1)?);
+    for row in transaction.rows(among(by_id, &ids).and(among(by_request, &requests))).await? {
+        let (id, turn, is_erased) = (row.get(0)?, row.get::<i64>(3)?, row.get::<bool>(4)?);
+        let earlier = known.entry((id, row.get(1)?)).or_default();
+        *earlier = (is_erased, turn).max(*earlier);
+        // A row that was erased from the start has turn 0. It does not prolong the key.
+        if is_erased && turn > 0 {
+            erased.entry(row.get(2)?).or_default().push(id);
+        }
     }
     let (mut rows, mut pairs) = (Vec::new(), Vec::new());
-    for (new, request) in all.iter().zip(&requests) {
+    for (new, hashes @ (content, request)) in all.iter().zip(&hashes) {
         let Attachment { submission, subject, .. } = *new;
-        let earlier = known.entry((subject.id, subject.content())).or_default();
+        let earlier = known.entry((subject.id, content.clone())).or_default();
         let is_repeated = |first: &PaymentId| subject.id.time() < first.time().plus_ms(KEY_KEPT_MS);
-        let is_erased = earlier.iter().any(|it| it.is_erased)
-            || erased.get(request).is_some_and(|ids| ids.iter().any(is_repeated));
-        let turn =
-            if is_erased { 0 } else { earlier.iter().map(|it| it.turn).max().unwrap_or(0) + 1 };
-        let stored = Stored {
-            is_erased,
-            is_closed: is_erased,
-            turn,
-            submission,
-            account: subject.account(),
-        };
-        earlier.push(stored);
-        rows.push(new.values(stored));
+        let is_erased =
+            earlier.0 || erased.get(request).is_some_and(|ids| ids.iter().any(is_repeated));
+        let turn = if is_erased { 0 } else { earlier.1 + 1 };
+        *earlier = (is_erased, turn);
+        rows.push(new.values(hashes, turn, is_erased));
         for (key, value) in new.metadata.iter().filter(|_| !is_erased).flat_map(|it| it.iter()) {
             pairs.push(sql!(
                 "(?, ?, ?, ?)",
@@ -267,15 +269,13 @@ async fn attach(transaction: &mut Transaction, all: &[Attachment]) -> Result<()>
             ));
         }
     }
-    let insert = sql!(
-        "INSERT INTO payment_texts (submission, id, first_leg, content, request, turn, account, \
-         reference, other, merchant, is_open, is_erased, description, metadata) VALUES"
-    );
-    transaction.execute(insert.and_list(rows)).await?;
+    let start = "INSERT INTO payment_texts (submission, id, first_leg, content, request, turn, \
+                 account, reference, other, merchant, is_open, is_erased, description, metadata)";
+    transaction.execute(insert(start, rows)).await?;
     while !pairs.is_empty() {
         let some = pairs.split_off(pairs.len().saturating_sub(STATEMENT_ROWS_MAX));
-        let insert = sql!("INSERT INTO payment_metadata (pair, id, submission, payer) VALUES");
-        transaction.execute(insert.and_list(some)).await?;
+        let start = "INSERT INTO payment_metadata (pair, id, submission, payer)";
+        transaction.execute(insert(start, some)).await?;
     }
     Ok(())
 }
@@ -287,8 +287,16 @@ async fn close(
 ) -> Result<()> {
     let ids: Vec<_> = all.iter().map(|it| it.0).collect();
     let reported: BTreeMap<_, _> = all.iter().map(|it| (it.1, it.2)).collect();
-    let known = submissions(&transaction.rows(among(SELECT_STORED, &ids)).await?)?;
-    let (mut closed, mut deleted) = (Vec::new(), Vec::new());
+    // Most submissions have executed and have no rival. Their rows need not be read.
+    let query = among("SELECT id FROM payment_texts WHERE id", &ids);
+    let shared = transaction.rows(query.and(sql!("GROUP BY id HAVING count(*) > 1"))).await?;
+    let mut doubtful: Vec<PaymentId> =
+        shared.iter().map(|row| row.get(0)).collect::<Result<_>>()?;
+    doubtful.extend(all.iter().filter(|it| it.2 != Execution::Executed).map(|it| it.0));
+    let (mut known, mut deleted) = (Submissions::new(), Vec::new());
+    if !doubtful.is_empty() {
+        known = submissions(&transaction.rows(among(SELECT_STORED, &doubtful)).await?)?;
+    }
     for rivals in known.values() {
         let is = |one: &Stored, wanted| reported.get(&one.submission) == Some(&wanted);
         let executed = rivals.iter().find(|it| is(it, Execution::Executed));
@@ -298,13 +306,13 @@ async fn close(
             };
             let has_lost = is(one, Execution::NotExecuted)
                 || is(one, Execution::Repeated) && rivals.iter().any(precedes);
-            if executed == Some(one) {
-                closed.push(one.submission);
-            } else if executed.is_some() || has_lost && !one.is_closed {
+            if executed.map_or(has_lost && !one.is_closed, |winner| winner != one) {
                 deleted.push(one.submission);
             }
         }
     }
+    let closed: Vec<_> =
+        reported.iter().filter(|it| *it.1 == Execution::Executed).map(|it| *it.0).collect();
     if !closed.is_empty() {
         let update = "UPDATE payment_texts SET is_open = 0 WHERE submission";
         transaction.execute(among(update, &closed)).await?;

@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::BoxFuture;
 use tributary_types::{AccountClass, AccountId, Reference, TimeMs};
 
-use super::{LOCK, STATEMENT_ROWS_MAX, Subject, Texts, among};
+use super::{LOCK, STATEMENT_ROWS_MAX, Subject, Texts, among, insert};
 use crate::connection::Transaction;
 use crate::sql::{Row, Sql, sql};
 use crate::{Database, Result};
 
 /// Other writers wait for one transaction.
 const TRANSACTION_ROWS_MAX: usize = 10_000;
-pub(super) const INSERT: &str = "INSERT INTO reference_texts (account, reference, other, original, is_erased, stored_at) VALUES";
+pub(super) const INSERT: &str =
+    "INSERT INTO reference_texts (account, reference, other, original, is_erased, stored_at)";
 
 /// All payments with the same key share one text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -156,20 +157,24 @@ impl Database {
         transaction: &mut Transaction,
         all: &[ReferenceText],
     ) -> Result<()> {
-        if all.is_empty() {
-            return Ok(());
-        }
-        let clock = transaction.row(sql!("SELECT").and(self.clock())).await?;
-        let now = clock.map(|row| row.get::<TimeMs>(0)).transpose()?;
         for some in all.chunks(STATEMENT_ROWS_MAX) {
             let mut accounts: Vec<_> =
                 some.iter().flat_map(|it| [it.key.account, it.key.other]).collect();
             accounts.dedup();
             let query =
                 among("SELECT account, erased_at FROM text_erasures WHERE account", &accounts);
-            let mut erasures = BTreeMap::<AccountId, TimeMs>::new();
-            for row in transaction.rows(query.and(sql!("ORDER BY erased_at"))).await? {
-                erasures.insert(row.get(0)?, row.get(1)?);
+            let query = query.and(sql!("UNION ALL SELECT NULL,")).and(self.clock());
+            let (mut erasures, mut now) = (BTreeMap::<AccountId, TimeMs>::new(), None);
+            for row in transaction.rows(query).await? {
+                let time: TimeMs = row.get(1)?;
+                if let Some(account) = row.optional(0)? {
+                    erasures
+                        .entry(account)
+                        .and_modify(|last| *last = time.max(*last))
+                        .or_insert(time);
+                } else {
+                    now = Some(time);
+                }
             }
             // PostgreSQL refuses a statement that updates a row twice.
             let mut rows = BTreeMap::new();
@@ -178,7 +183,7 @@ impl Database {
                 let text = erased.is_none_or(|erased| erased < sent).then_some(text.as_str());
                 rows.entry(*key).or_insert_with(|| key.values(text, now));
             }
-            let statement = sql!(INSERT).and_list(rows.into_values()).and(sql!(
+            let statement = insert(INSERT, rows.into_values().collect()).and(sql!(
             "ON CONFLICT (account, reference, other) DO UPDATE SET stored_at = excluded.stored_at"
         ));
             transaction.execute(statement).await?;

@@ -44,9 +44,13 @@ impl Submission {
 }
 
 /// Call this before submitting. If it fails, none of the payments may be sent.
-pub(super) async fn store(all: &[Submission], caller: &Caller) -> Result<(), Problem> {
+pub(super) async fn store(
+    all: &[Submission],
+    caller: &Caller,
+    in_flight: usize,
+) -> Result<(), Problem> {
     if all.iter().any(|it| it.attachment().is_some()) {
-        Box::pin(attach(all, caller)).await?;
+        Box::pin(attach(all, caller, in_flight)).await?;
     }
     let others = all.iter().filter(|it| it.attachment().is_none());
     let long =
@@ -56,7 +60,7 @@ pub(super) async fn store(all: &[Submission], caller: &Caller) -> Result<(), Pro
     Ok(())
 }
 
-async fn attach(all: &[Submission], caller: &Caller) -> Result<(), Problem> {
+async fn attach(all: &[Submission], caller: &Caller, in_flight: usize) -> Result<(), Problem> {
     let (client, writer, mut checks) = (&caller.client(), &caller.api.texts.writer, Vec::new());
     for it in all {
         let Some(texts) = it.attachment() else { continue };
@@ -67,8 +71,10 @@ async fn attach(all: &[Submission], caller: &Caller) -> Result<(), Problem> {
         });
     }
     let changes: Vec<_> = stream::iter(checks).buffered(READS_AT_ONCE_MAX).try_collect().await?;
-    let written =
-        timeout_at(caller.deadline(), writer.write(changes.into_iter().flatten().collect()));
+    let written = timeout_at(
+        caller.deadline(),
+        writer.write(changes.into_iter().flatten().collect(), in_flight),
+    );
     written.await.unwrap_or(Err(Error::Late(caller.wait))).map_err(|error| {
         // The write may have happened all the same.
         let undo =
@@ -126,7 +132,7 @@ async fn record(all: &[Submission], ends: &[Concluded], caller: &Caller) {
         }
     }
     store.writer.write_later(later);
-    if !now.is_empty() && timeout(READ_TIME_MAX, store.writer.write(now)).await != Ok(Ok(())) {
+    if !now.is_empty() && timeout(READ_TIME_MAX, store.writer.write(now, 0)).await != Ok(Ok(())) {
         tracing::debug!("the outcomes of some submissions are recorded later");
     }
 }
