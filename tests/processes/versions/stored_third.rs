@@ -35,3 +35,33 @@ fn the_consortium_of_the_third_release_opens_whole_and_goes_on() {
     let is_whole = output.status.success() && text(&output.stdout).starts_with("opened whole");
     assert!(is_whole, "{}", Programs::today().failure(&output));
 }
+
+mod long {
+    use super::{Cluster, Programs, THIRD, scratch, shown};
+    use crate::backup::Vault;
+
+    const KEYS_MIN: u64 = 2_000_000;
+    const LOAD: &str = "loadtest --keys --hold-percent 5 --payment-refund-percent 1 --lag-probes 0";
+
+    /// `backup verify` executes every block again, and compares the result with its signed header.
+    #[test]
+    fn a_chain_of_the_third_release_with_millions_of_keys_replays_to_the_same_roots() {
+        let files = scratch();
+        let Some(old) = Programs::released(THIRD, files.path()) else { return };
+        let (cluster, file) = (Cluster::in_directory(scratch()), files.path().join("load.json"));
+        old.start(&cluster, &["--chains", "1", "--replicas", "1", "--relays", "1"]);
+        let run = |line: String| old.run(cluster.path(), &Vec::from_iter(line.split(' ')));
+        let mut keys = 0;
+        while keys < KEYS_MIN {
+            run(format!("{LOAD} --seed {keys} --json {}", shown(&file)));
+            let result = std::fs::read(&file).expect("the load test wrote it");
+            let result: serde_json::Value = serde_json::from_slice(&result).expect("JSON");
+            let committed = result["payments"]["committed"].as_u64();
+            keys += committed.filter(|count| *count > 0).expect("payments were committed");
+        }
+        let vault = Vault::new(&cluster);
+        run(vault.line("create", "backup"));
+        cluster.stop();
+        cluster.says(&vault.line("verify", "backup"), 0, &["is valid"]);
+    }
+}

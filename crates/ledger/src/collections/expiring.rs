@@ -1,17 +1,22 @@
 //! A table of entries that leave again: by their time, or when they are removed.
 //!
 //! A new entry takes the lowest free row, so all replicas have the same rows. The rows alone are
-//! state; the indexes are derived from them. The indexes are B-trees: clients choose the keys, and a
-//! hash table of millions of entries would stop the chain while it grows.
+//! state; the indexes are derived from them. No operation rebuilds an index, because that would stop
+//! a chain with millions of entries.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod by_key;
+mod by_time;
+
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
 use tributary_chain::merkle::{DenseTree, TreeCommitment};
 use tributary_types::codec::{Decode, Encode, encode_list};
-use tributary_types::{Domain, Hash, InstitutionId, TimeMs};
+use tributary_types::{AccountClass, Domain, Hash, InstitutionId, TimeMs};
 
+use self::by_key::ByKey;
+use self::by_time::ByTime;
 use crate::collections::leaves::Leaves;
 use crate::collections::number_set::NumberSet;
 use crate::collections::unsaved::{Prepared, Unsaved};
@@ -23,7 +28,7 @@ const ROWS_PER_LEAF: u32 = 8;
 const ROWS_PER_PAGE: u32 = 512;
 
 pub(crate) trait Entry: Encode + Decode + Clone + PartialEq {
-    type Key: Ord + Copy + Debug;
+    type Key: TableKey;
     /// Most entries of all institutions together. Those of one hand-over may come on top.
     const COUNT_MAX: usize;
 
@@ -38,22 +43,42 @@ pub(crate) trait Entry: Encode + Decode + Clone + PartialEq {
     fn is_long(&self) -> bool {
         false
     }
+
+    /// Spreads the keys over the index. A higher key never has a lower rank. By default it is the slot
+    /// of the user account with which the key begins.
+    fn slot_rank(key: Self::Key) -> u32 {
+        ((key.words().0 >> 104) as u32).saturating_sub((AccountClass::User as u32) << 16)
+    }
+}
+
+pub(crate) trait TableKey: Ord + Copy + Debug {
+    /// Numbers that tell most keys apart. A higher key never has a lower first number.
+    fn words(self) -> (u128, u128);
+}
+
+impl TableKey for u128 {
+    fn words(self) -> (u128, u128) {
+        (self, 0)
+    }
+}
+
+impl TableKey for (u128, u128) {
+    fn words(self) -> (u128, u128) {
+        self
+    }
 }
 
 #[derive(Debug, Clone)]
 pub(crate) struct ExpiringTable<E: Entry> {
     rows: Vec<Option<E>>,
-    indexes: Indexes<E::Key>,
     tree: DenseTree,
     touched_leaves: NumberSet,
     unsaved: Unsaved,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Indexes<K> {
-    by_key: BTreeMap<K, u32>,
-    by_time: BTreeSet<(TimeMs, u32)>,
-    free: BTreeSet<u32>,
+    by_key: ByKey<E>,
+    by_time: ByTime,
+    free: NumberSet,
+    /// No lower row is free.
+    free_from: u32,
     /// By institution and [`Entry::is_long`]. None is zero.
     counts: BTreeMap<(InstitutionId, bool), u64>,
     long: usize,
@@ -61,25 +86,30 @@ struct Indexes<K> {
 
 impl<E: Entry> Default for ExpiringTable<E> {
     fn default() -> Self {
-        let (by_key, by_time, free, counts, long) = Default::default();
-        let indexes = Indexes { by_key, by_time, free, counts, long };
-        let (rows, tree, touched_leaves) = Default::default();
-        Self { rows, indexes, tree, touched_leaves, unsaved: Unsaved::new(ROWS_PER_PAGE) }
+        let (rows, tree, touched_leaves, by_time, free, free_from, counts, long) =
+            Default::default();
+        let (unsaved, by_key) = (Unsaved::new(ROWS_PER_PAGE), ByKey::EMPTY);
+        Self { rows, tree, touched_leaves, unsaved, by_key, by_time, free, free_from, counts, long }
     }
 }
 
 impl<E: Entry> ExpiringTable<E> {
     pub(crate) fn get(&self, key: E::Key) -> Option<&E> {
-        self.rows[*self.indexes.by_key.get(&key)? as usize].as_ref()
+        self.rows[self.find(key)? as usize].as_ref()
     }
 
     /// The row of an entry. It keeps it until it is removed.
     pub(crate) fn find(&self, key: E::Key) -> Option<u32> {
-        self.indexes.by_key.get(&key).copied()
+        self.by_key.find(key, &self.rows)
+    }
+
+    /// Prefetches what a search for this key reads first.
+    pub(crate) fn prefetch(&self, key: E::Key) {
+        self.by_key.prefetch(key);
     }
 
     pub(crate) fn get_mut(&mut self, key: E::Key) -> Option<&mut E> {
-        self.row_mut(*self.indexes.by_key.get(&key)?).as_mut()
+        self.row_mut(self.find(key)?).as_mut()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
@@ -93,12 +123,21 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// Ascending by key.
     pub(crate) fn range(&self, keys: RangeInclusive<E::Key>) -> impl Iterator<Item = &E> {
-        self.indexes.by_key.range(keys).filter_map(|(_, row)| self.rows[*row as usize].as_ref())
+        self.select(keys, |_| true).map(|(_, entry)| entry)
+    }
+
+    /// The wanted entries with their row numbers, ascending by key.
+    pub(crate) fn select(
+        &self,
+        keys: RangeInclusive<E::Key>,
+        is_wanted: impl Fn(&E) -> bool,
+    ) -> impl Iterator<Item = (u32, &E)> {
+        self.by_key.select(keys.into_inner(), &self.rows, is_wanted)
     }
 
     pub(crate) fn take_range(&mut self, keys: RangeInclusive<E::Key>) -> Vec<E> {
-        let keys: Vec<_> = self.range(keys).map(E::key).collect();
-        keys.into_iter().filter_map(|key| self.remove(key)).collect()
+        let numbers: Vec<_> = self.select(keys, |_| true).map(|(number, _)| number).collect();
+        numbers.into_iter().filter_map(|number| self.take(number)).collect()
     }
 
     /// Whether this many entries of a hand-over fit.
@@ -107,7 +146,7 @@ impl<E: Entry> ExpiringTable<E> {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.indexes.by_key.len()
+        self.rows.len() - self.free.len()
     }
 
     /// Number of leaves changed since the last commit.
@@ -117,12 +156,12 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// The number of long entries, or of the others.
     pub(crate) fn len_of(&self, is_long: bool) -> usize {
-        if is_long { self.indexes.long } else { self.len() - self.indexes.long }
+        if is_long { self.long } else { self.len() - self.long }
     }
 
     /// The long entries of an institution, or its others.
     pub(crate) fn count(&self, institution: InstitutionId, is_long: bool) -> u64 {
-        self.indexes.counts.get(&(institution, is_long)).copied().unwrap_or(0)
+        self.counts.get(&(institution, is_long)).copied().unwrap_or(0)
     }
 
     /// Whether an institution that may have `limit` entries can add one.
@@ -136,16 +175,23 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// The caller must have checked that the key is new and that there is room.
     pub(crate) fn insert(&mut self, entry: E) {
-        let number = self.indexes.free.pop_first().unwrap_or_else(|| self.push_row());
+        let number = self.free.pop_first(self.free_from).unwrap_or_else(|| self.push_row());
+        self.free_from = number;
         self.fill(number, entry);
     }
 
     pub(crate) fn remove(&mut self, key: E::Key) -> Option<E> {
-        let number = self.indexes.by_key.remove(&key)?;
+        self.take(self.find(key)?)
+    }
+
+    /// Removes the entry of a row.
+    pub(crate) fn take(&mut self, number: u32) -> Option<E> {
         let entry = self.row_mut(number).take()?;
-        let Indexes { by_time, free, counts, long, .. } = &mut self.indexes;
-        by_time.remove(&(entry.time(), number));
-        free.insert(number);
+        let Self { rows, by_key, by_time, free, free_from, counts, long, .. } = self;
+        by_key.remove(entry.key(), number, rows);
+        by_time.remove(number, rows);
+        free.mark(number);
+        *free_from = number.min(*free_from);
         let room = (entry.institution(), entry.is_long());
         match counts.get_mut(&room) {
             Some(count @ 2..) => *count -= 1,
@@ -157,14 +203,16 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// The entry that expires next.
     pub(crate) fn first(&self) -> Option<&E> {
-        self.rows[self.indexes.by_time.first()?.1 as usize].as_ref()
+        self.rows[self.by_time.first()?.1 as usize].as_ref()
     }
 
     /// Removes the entries whose time is `through` or earlier, at most `limit`.
     pub(crate) fn expire(&mut self, through: TimeMs, limit: usize) {
         for _ in 0..limit {
-            let Some(due) = self.first().filter(|entry| entry.time() <= through) else { return };
-            self.remove(due.key());
+            let Some(due) = self.by_time.first().filter(|(time, _)| *time <= through) else {
+                return;
+            };
+            self.take(due.1);
         }
     }
 
@@ -174,9 +222,9 @@ impl<E: Entry> ExpiringTable<E> {
         through: TimeMs,
         limit: usize,
     ) -> BTreeMap<(InstitutionId, bool), u64> {
-        let mut counts = self.indexes.counts.clone();
-        let due = self.indexes.by_time.range(..=(through, u32::MAX)).take(limit);
-        for entry in due.filter_map(|(_, row)| self.rows[*row as usize].as_ref()) {
+        let mut counts = self.counts.clone();
+        let due = self.by_time.due(through, &self.rows).take(limit);
+        for entry in due.filter_map(|row| self.rows[row].as_ref()) {
             counts.entry((entry.institution(), entry.is_long())).and_modify(|count| *count -= 1);
         }
         counts
@@ -185,6 +233,7 @@ impl<E: Entry> ExpiringTable<E> {
     fn push_row(&mut self) -> u32 {
         let number = u32::try_from(self.rows.len()).expect("a table has at most COUNT_MAX rows");
         self.rows.push(None);
+        self.by_time.push_row(number);
         if number.is_multiple_of(ROWS_PER_LEAF) {
             self.tree.push(Hash::ZERO);
         }
@@ -193,11 +242,12 @@ impl<E: Entry> ExpiringTable<E> {
     }
 
     fn fill(&mut self, number: u32, entry: E) {
-        self.indexes.by_key.insert(entry.key(), number);
-        self.indexes.by_time.insert((entry.time(), number));
-        *self.indexes.counts.entry((entry.institution(), entry.is_long())).or_default() += 1;
-        self.indexes.long += usize::from(entry.is_long());
+        let key = entry.key();
+        self.by_time.insert((entry.time(), number));
+        *self.counts.entry((entry.institution(), entry.is_long())).or_default() += 1;
+        self.long += usize::from(entry.is_long());
         *self.row_mut(number) = Some(entry);
+        self.by_key.insert(key, number, &self.rows);
     }
 
     fn row_mut(&mut self, number: u32) -> &mut Option<E> {
@@ -214,7 +264,7 @@ impl<E: Entry> ExpiringTable<E> {
                     return Err("an entry exists twice".to_owned());
                 }
                 Some(entry) => self.fill(number, entry.clone()),
-                None => drop(self.indexes.free.insert(number)),
+                None => self.free.mark(number),
             }
         }
         Ok(())
@@ -280,7 +330,15 @@ impl<E: Entry> ExpiringTable<E> {
     pub(crate) fn is_consistent(&self) -> bool {
         let mut rebuilt = Self::default();
         rebuilt.append(&self.rows).is_ok()
-            && rebuilt.indexes == self.indexes
+            && (&rebuilt.by_time, &rebuilt.counts, rebuilt.long)
+                == (&self.by_time, &self.counts, self.long)
+            && rebuilt.free.iter().eq(self.free.iter())
+            && self.free.iter().all(|number| number >= self.free_from)
+            && self.by_key.sizes().sum::<usize>() == self.len()
+            && self.iter().all(|entry| self.find(entry.key()).is_some())
             && rebuilt.commit() == self.tree.commitment()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -53,8 +53,10 @@ impl Leaves {
         if inputs.len() == start + (self.current + 1) * BLOCK_BYTES {
             self.record_leaf();
         } else {
-            let leaf = inputs.split_off(start);
-            self.push_other_size(&leaf);
+            let (group, mut inputs) = (self.current, std::mem::take(inputs));
+            self.push_other_size(&inputs[start..]);
+            inputs.truncate(start);
+            self.groups[group].inputs = inputs;
         }
     }
 

@@ -8,7 +8,7 @@ use prefetch_index::prefetch_index;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NumberSet {
     bits: Vec<u64>,
-    /// One bit for each word of `bits`. It stays set when `unmark` empties the word.
+    /// One bit for each word of `bits`.
     words: Vec<u64>,
     len: usize,
 }
@@ -30,9 +30,23 @@ impl NumberSet {
 
     pub(crate) fn unmark(&mut self, number: u32) {
         if self.contains(number) {
-            self.bits[number as usize / 64] &= !(1 << (number % 64));
+            let word = number as usize / 64;
+            self.bits[word] &= !(1 << (number % 64));
+            self.words[word / 64] &= !(u64::from(self.bits[word] == 0) << (word % 64));
             self.len -= 1;
         }
+    }
+
+    /// Removes the lowest number. The search starts at `from`, so the set must have no lower one.
+    pub(crate) fn pop_first(&mut self, from: u32) -> Option<u32> {
+        if self.len == 0 {
+            return None;
+        }
+        let at = (from / 64 / 64..).find(|at| self.words[*at as usize] != 0)?;
+        let word = at * 64 + self.words[at as usize].trailing_zeros();
+        let number = word * 64 + self.bits[word as usize].trailing_zeros();
+        self.unmark(number);
+        Some(number)
     }
 
     pub(crate) fn contains(&self, number: u32) -> bool {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use tributary_types::{ChainId, InstitutionId, PaymentId, SlotRange, TimeMs, canonical};
 
 use super::{Item, ShapeMessage};
-use crate::collections::expiring::Entry;
+use crate::collections::expiring::{Entry, TableKey};
 use crate::execute::block::Block;
 use crate::limits::{EXPIRED_PER_BLOCK_MAX, ID_ANSWERS_MAX};
 use crate::refusal::RuleBroken;
@@ -65,6 +65,12 @@ canonical!(IdAnswer {
     institution: InstitutionId,
     answer: IdUse
 });
+
+impl TableKey for (ChainId, IdQuestion) {
+    fn words(self) -> (u128, u128) {
+        (self.0.get().into(), self.1.id.get())
+    }
+}
 
 impl Entry for IdAnswer {
     type Key = (ChainId, IdQuestion);

@@ -68,7 +68,10 @@ impl<E: Record> Sealer<'_, E> {
         while before - self.unsealed() < SEALED_PER_BLOCK_MAX && self.log.has_room() {
             let goes_on = match slots {
                 None => self.seal_at_cursor(),
-                Some(slots) => self.seal(&self.next_entries(E::keys_of(slots))),
+                Some(slots) => {
+                    let (rows, entries) = self.next_entries(E::keys_of(slots));
+                    self.seal(&rows, &entries)
+                }
             };
             if !goes_on {
                 break;
@@ -86,7 +89,7 @@ impl<E: Record> Sealer<'_, E> {
         if unsealed <= self.threshold() as u64 + head.staying {
             return false;
         }
-        let entries = self.next_entries((head.cursor, ALL_KEYS.1));
+        let (rows, entries) = self.next_entries((head.cursor, ALL_KEYS.1));
         let is_full = entries.len() == self.page_records();
         if !is_full && head.cursor == ALL_KEYS.0 {
             self.log.head.change().staying = unsealed - entries.len() as u64;
@@ -94,25 +97,28 @@ impl<E: Record> Sealer<'_, E> {
         }
         let last = entries.last().filter(|_| is_full);
         self.log.head.change().cursor = last.map_or(ALL_KEYS.0, |it| E::record_key(it.key()));
-        self.seal(&entries);
+        self.seal(&rows, &entries);
         true
     }
 
-    /// The entries for one page.
-    fn next_entries(&self, (first, last): (RecordKey, RecordKey)) -> Vec<E> {
+    /// The row numbers and the entries for one page.
+    fn next_entries(&self, (first, last): (RecordKey, RecordKey)) -> (Vec<u32>, Vec<E>) {
         if self.unsealed() == 0 {
-            return Vec::new();
+            return (Vec::new(), Vec::new());
         }
-        let entries = self.table.range(E::table_key(first)..=E::table_key(last));
-        let own = entries.filter(|it| it.is_long() == self.log.id.is_long() && (self.is_final)(it));
-        own.take(self.page_records()).copied().collect()
+        let is_own = |it: &E| it.is_long() == self.log.id.is_long() && (self.is_final)(it);
+        let own = self.table.select(E::table_key(first)..=E::table_key(last), is_own);
+        let count = self.page_records();
+        let mut page = (Vec::with_capacity(count), Vec::with_capacity(count));
+        page.extend(own.take(count).map(|(row, entry)| (row, *entry)));
+        page
     }
 
     /// Returns false if there are none.
-    fn seal(&mut self, entries: &[E]) -> bool {
+    fn seal(&mut self, rows: &[u32], entries: &[E]) -> bool {
         self.log.append(entries, self.height);
-        for entry in entries {
-            self.table.remove(entry.key());
+        for row in rows {
+            self.table.take(*row);
         }
         !entries.is_empty()
     }
