@@ -3,6 +3,9 @@
 //! A refused request costs the router only the received bytes and one short reply. So the router
 //! stays fast for the admitted requests under any load. No front-end can use all the capacity: each
 //! leaves some to the others ([`FairLimit`]).
+//!
+//! The limit on bytes includes requests that have to wait. They wait at their chains' queues and
+//! not here, where a small request could overtake them and a stalled chain would delay all others.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -13,9 +16,9 @@ use tributary_decisions::router::quota::Quota;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_transport::{FairLimit, FairPermit, Identity, RefusalLog, Role};
 use tributary_types::{PaymentRecord, millis};
-use tributary_wire::router::RouterError;
+use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError};
 
-use crate::batch_queue::OVERLOADED_RETRY_MS;
+use crate::capacity::{OVERLOADED, WAITING_ITEMS_MAX};
 use crate::metric;
 use crate::rate::Rate;
 use crate::settings::RouterLimits;
@@ -25,6 +28,9 @@ const FRONT_ENDS_MAX: usize = 4_096;
 
 /// Requests up to this size do not count towards the limit on bytes: reads and single payments.
 const SMALL_REQUEST_BYTES: usize = 4_096;
+
+/// The size of a full request without terms or owner signatures.
+const FULL_REQUEST_BYTES: usize = REQUEST_PAYMENTS_MAX * size_of::<PaymentRecord>();
 
 /// Limits the requests that the router works on at the same time, and each front-end's payments per
 /// second.
@@ -98,13 +104,15 @@ impl AdmissionControl {
             self.refusals.warn(&peer.to_string(), &reason);
             return Err(RouterError::Refused(reason));
         }
-        self.acquire(peer, bytes)
-            .ok_or(RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS })
+        self.acquire(peer, bytes).ok_or(OVERLOADED)
     }
 
     fn acquire(&self, peer: &Arc<Identity>, bytes: usize) -> Option<AdmissionPermit> {
         let in_flight = Arc::clone(&self.in_flight).try_acquire_owned().ok()?;
         let request = self.requests.acquire(peer, 1)?;
+        // Keys make a full request larger, but it takes no more of a queue. Counting at least half
+        // of the bytes still bounds memory.
+        let bytes = bytes.min(FULL_REQUEST_BYTES).max(bytes / 2);
         let large_bytes = match bytes {
             ..=SMALL_REQUEST_BYTES => None,
             // A request larger than the whole limit of a front-end counts as the whole limit.
@@ -177,10 +185,10 @@ pub struct AdmissionPermit {
 }
 
 /// Most bytes of large requests in flight. One front-end gets half: as many payments as fill five
-/// eighths of all batch queues. If the load is spread over the chains, whole requests are refused
-/// here, before a single queue has to refuse a part of one.
+/// eighths of all batch queues, plus those that may wait for one queue. If the load is spread over
+/// the chains, whole requests are refused here, before a single queue has to refuse a part of one.
 fn large_bytes_max(chain_payments_max: usize, chain_count: usize) -> usize {
-    let payments = chain_payments_max.saturating_mul(chain_count) / 8 * 5;
+    let payments = chain_payments_max.saturating_mul(chain_count) / 8 * 5 + WAITING_ITEMS_MAX;
     payments.saturating_mul(2 * size_of::<PaymentRecord>())
 }
 
@@ -207,17 +215,17 @@ mod tests {
         let admission = AdmissionControl::new(Role::Router(INSTITUTION), &limits, 4);
         let peer = front_end("a");
         let admit = |bytes| admission.admit(&peer, bytes);
-        // The limit is 20,480 payments: two full requests and a half.
+        // The limit is 45,056 payments: five full requests and a half.
         let full = 8_192 * size_of::<PaymentRecord>();
-        let (first, second) = (admit(full).unwrap(), admit(full).unwrap());
+        let (first, others) = (admit(full).unwrap(), [full; 4].map(|it| admit(it).unwrap()));
         assert!(overloaded(admit(full)));
         let half = admit(full / 2).unwrap();
         assert!(overloaded(admit(SMALL_REQUEST_BYTES + 1)));
-        assert_eq!(admission.in_flight(), 3);
+        assert_eq!(admission.in_flight(), 6);
         let small = admit(SMALL_REQUEST_BYTES).unwrap();
         drop(admission.admit(&front_end("b"), full).unwrap());
         drop((first, half));
-        drop((admit(full).unwrap(), second, small));
+        drop((admit(full).unwrap(), others, small));
         assert_eq!(admission.in_flight(), 0);
     }
 
@@ -247,7 +255,22 @@ mod tests {
         let fill = || std::iter::from_fn(|| admission.admit(&peer, full).ok()).collect::<Vec<_>>();
         let before = fill();
         admission.set_chain_count(8);
-        assert_eq!((before.len(), fill().len()), (2, 3));
+        assert_eq!((before.len(), fill().len()), (5, 3));
+    }
+
+    #[test]
+    fn four_keyed_requests_fit_whole_or_as_a_batch_for_each_chain() {
+        // With a key, and with its alias too.
+        for (payment_bytes, chains) in [(118, 1), (118, 3), (160, 1), (160, 3)] {
+            let limits = RouterLimits::default();
+            let admission = AdmissionControl::new(Role::Router(INSTITUTION), &limits, chains + 1);
+            for parts in [1, chains] {
+                let bytes = REQUEST_PAYMENTS_MAX * payment_bytes / parts;
+                let admit = || admission.admit(&front_end("a"), bytes).ok();
+                let permits: Vec<_> = std::iter::from_fn(admit).collect();
+                assert!((4..=8).contains(&(permits.len() / parts)), "{bytes} on {chains} chains");
+            }
+        }
     }
 
     #[test]

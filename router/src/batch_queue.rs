@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::Gauge;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::terms;
@@ -31,6 +31,7 @@ use tributary_wire::released;
 use tributary_wire::router::RouterError;
 
 use crate::batch_builder::{BatchBuilder, QueuedPart, distribute};
+use crate::capacity::{Capacity, OVERLOADED};
 use crate::chain_client::ChainClient;
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
@@ -75,13 +76,13 @@ impl Signer {
 #[derive(Debug)]
 pub struct BatchQueue {
     parts: mpsc::Sender<QueuedPart>,
-    capacity: Capacity,
+    capacity: Arc<Capacity>,
 }
 
 /// The task of a batch queue: builds batches of the queued parts and sends them to the chain.
 pub struct BatchSender {
     parts: mpsc::Receiver<QueuedPart>,
-    capacity: Capacity,
+    capacity: Arc<Capacity>,
     chain: Arc<ChainClient>,
     signer: Arc<Signer>,
     /// Notified when a lookup of idempotency keys shows that the route table is outdated.
@@ -110,19 +111,6 @@ struct FinishedBatch {
     pause_end: Instant,
 }
 
-/// Limits the payments and operations that wait or are in flight.
-#[derive(Debug, Clone)]
-struct Capacity {
-    free: Arc<Semaphore>,
-    items_max: usize,
-}
-
-impl Capacity {
-    fn taken(&self) -> usize {
-        self.items_max.saturating_sub(self.free.available_permits())
-    }
-}
-
 /// Whether a part may wait in the queue's pause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
@@ -143,11 +131,11 @@ impl BatchQueue {
         let items_max = items_max as usize;
         // Every part has at least one item, so `items_max` bounds the length of the channel too.
         let (sender, parts) = mpsc::channel(items_max);
-        let capacity = Capacity { free: Arc::new(Semaphore::new(items_max)), items_max };
+        let capacity = Capacity::new(items_max);
         let gauge = metric::queue(chain.id(), number);
         let task = BatchSender {
             parts,
-            capacity: capacity.clone(),
+            capacity: Arc::clone(&capacity),
             chain,
             signer,
             routes: None,
@@ -164,23 +152,27 @@ impl BatchQueue {
         (Self { parts: sender, capacity }, task)
     }
 
-    /// Puts a part into the queue. The receiver gets its outcomes.
+    /// Puts a part into the queue as soon as it fits, in arrival order. The receiver gets its
+    /// outcomes, or [`RouterError::Overloaded`] if the queue stays full.
     ///
     /// # Errors
-    /// [`RouterError::Overloaded`] at once if the queue is full.
+    /// [`RouterError::Overloaded`] at once if the part can neither enter nor wait.
     pub fn enqueue(
         &self,
         part: RequestPart,
         urgency: Urgency,
     ) -> Result<oneshot::Receiver<PartResult>, RouterError> {
-        let overloaded = || RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS };
-        let items = u32::try_from(part.item_count()).map_err(|_| overloaded())?;
-        let permit = Arc::clone(&self.capacity.free)
-            .try_acquire_many_owned(items)
-            .map_err(|_| overloaded())?;
         let (result_sender, result) = oneshot::channel();
-        let queued = QueuedPart { bytes: part.bytes(), part, urgency, result_sender, permit };
-        self.parts.try_send(queued).map_err(|_| overloaded())?;
+        let (parts, bytes) = (self.parts.clone(), part.bytes());
+        self.capacity.request(part.item_count(), move |grant| {
+            match (grant, parts.try_reserve()) {
+                (Ok(permit), Ok(place)) => {
+                    place.send(QueuedPart { part, urgency, bytes, result_sender, permit });
+                }
+                // The request may be cancelled by now.
+                _ => drop(result_sender.send(Err(OVERLOADED))),
+            }
+        })?;
         Ok(result)
     }
 
@@ -276,7 +268,7 @@ impl BatchSender {
             metric::pipelined(self.chain.id());
         }
         let (chain, gauge, capacity) =
-            (Arc::clone(&self.chain), self.gauge.clone(), self.capacity.clone());
+            (Arc::clone(&self.chain), self.gauge.clone(), Arc::clone(&self.capacity));
         self.in_flight.spawn(async move {
             let (has_terms, needs_version_8) =
                 (!batch.terms.is_empty(), terms::need_version_8(&batch.terms));

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
 use tributary_chain::SealedBatch;
 use tributary_decisions::quotas::are_reserved;
 use tributary_decisions::router::request_part::RequestPart;
@@ -10,7 +9,8 @@ use tributary_service::limits::{Limit, LimitUse};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
 
-use crate::batch_queue::{BatchQueue, BatchSender, OVERLOADED_RETRY_MS, Signer};
+use crate::batch_queue::{BatchQueue, BatchSender, Signer};
+use crate::capacity::{Capacity, WAITING_ITEMS_MAX};
 use crate::chain_client::ChainClient;
 use crate::settings::RouterLimits;
 
@@ -21,7 +21,7 @@ pub struct ChainQueues {
     /// The queue for ballots, legal orders and quota changes, which must not wait behind payments.
     reserved: Option<BatchQueue>,
     /// Limits the items of forwarded batches in flight.
-    forward_capacity: Semaphore,
+    forward_capacity: Arc<Capacity>,
     items_max: usize,
 }
 
@@ -41,7 +41,7 @@ impl ChainQueues {
         let (mut queues, tasks): (Vec<_>, _) =
             (0..=limits.queues_per_chain.get()).filter_map(batch_queue).unzip();
         let reserved = queues.pop();
-        let forward_capacity = Semaphore::new(items_max as usize);
+        let forward_capacity = Capacity::new(items_max as usize);
         (Self { chain, queues, reserved, forward_capacity, items_max: items_max as usize }, tasks)
     }
 
@@ -73,23 +73,20 @@ impl ChainQueues {
     #[must_use]
     pub fn limits(&self) -> [LimitUse; 2] {
         let queued = self.all_queues().map(BatchQueue::items).max().unwrap_or(0);
-        let forwarded = self.items_max.saturating_sub(self.forward_capacity.available_permits());
+        let items_max = self.items_max + WAITING_ITEMS_MAX;
         [
-            Limit::ROUTER_QUEUE.of((queued, self.items_max)),
-            Limit::ROUTER_FORWARDED.of((forwarded, self.items_max)),
+            Limit::ROUTER_QUEUE.of((queued, items_max)),
+            Limit::ROUTER_FORWARDED.of((self.forward_capacity.taken(), items_max)),
         ]
     }
 
-    /// Sends a batch that its front-end signed. It does not wait in a queue.
+    /// Sends a batch that its front-end signed. It waits only for capacity, not for earlier batches.
     ///
     /// # Errors
-    /// [`RouterError::Overloaded`] at once if too many forwarded items are in flight; otherwise as
+    /// [`RouterError::Overloaded`] if too many forwarded items stay in flight; otherwise as
     /// [`ChainClient::forward`].
     pub async fn forward(&self, batch: SealedBatch) -> Result<BatchOutcomes, RouterError> {
-        let items = u32::try_from(batch.outcome_count()).unwrap_or(u32::MAX);
-        let permit = self.forward_capacity.try_acquire_many(items);
-        let permit =
-            permit.map_err(|_| RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS })?;
+        let permit = self.forward_capacity.acquire(batch.outcome_count()).await?;
         let outcomes = self.chain.forward(batch).await;
         drop(permit);
         outcomes

@@ -40,7 +40,8 @@
 //!   same goes for a payment that the chain does not accept at first, such as for lack of headroom.
 //! - The router uses only the genesis' route table and later ones that the HF chain proved. It
 //!   never returns to an earlier version.
-//! - A full queue answers `overloaded` at once. Nothing grows without bound.
+//! - Requests wait for a full queue in arrival order. If too many wait, or for too long, they get
+//!   `overloaded` and are not executed. Nothing grows without bound.
 //! - The router has no durable state. Any number of routers may run, and killing one loses nothing
 //!   that was acknowledged.
 //!
@@ -76,6 +77,7 @@ pub mod sent_batches;
 pub mod settings;
 
 mod batch_builder;
+mod capacity;
 mod earlier_batches;
 mod rate;
 mod signing_key;

@@ -113,8 +113,9 @@ pub struct RouterLimits {
     /// twice as many, and none can use up the share of the others.
     pub requests_in_flight_max: u32,
     /// Payments and operations in one batch queue, waiting or under way. The default is two full
-    /// batches: one under way and one that waits. A longer queue adds delay, not throughput. Large
-    /// requests of one front-end are admitted until they fill five eighths of all queues.
+    /// batches: one under way and one that waits. A longer queue adds delay, not throughput. Three
+    /// more full requests may wait up to 4 seconds for a full queue. Large requests of one
+    /// front-end are admitted until they fill five eighths of all queues, plus those three.
     pub queue_payments_max: u32,
     /// Batch queues of each chain, at most 16. One queue gives the largest batches and the fewest
     /// blocks. It keeps a distant chain busy too, with several batches under way. Only nodes of

@@ -1,5 +1,6 @@
 //! Which peers and requests the router refuses, and what it answers when it is full.
 
+use tokio::task::JoinHandle;
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::compliance::{ComplianceChange, QuotaChange};
 use tributary_chain::policy::PolicyId;
@@ -8,14 +9,17 @@ use tributary_chain::{Action, Batch, Operation};
 use tributary_router::RouterLimits;
 use tributary_transport::{RequestError, Role};
 use tributary_types::codec::decode_exact;
-use tributary_types::{Encode, InstitutionId, PaymentRecord, SigningKey};
+use tributary_types::{ChainId, Encode, InstitutionId, PaymentRecord, SigningKey};
 use tributary_wire::RefusalCause;
 use tributary_wire::node::NodeError;
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
 use crate::node::Fault;
-use crate::setup::{CHAIN, Cluster, HF_CHAIN, INSTITUTION, eventually, id, pay_request, payment};
+use crate::setup::{
+    CHAIN, Cluster, FrontEnd, HF_CHAIN, INSTITUTION, OTHER_CHAIN, eventually, id, pay_request,
+    payment,
+};
 
 const FULL_REQUEST: u16 = 8_192;
 const _: () = assert!(FULL_REQUEST as usize == REQUEST_PAYMENTS_MAX);
@@ -79,24 +83,83 @@ async fn too_many_payments_in_one_request_are_refused_as_a_whole() {
     }
 }
 
-#[tokio::test]
-async fn a_full_queue_answers_overloaded_at_once() {
+fn full_request(number: u16) -> Vec<PaymentRecord> {
+    (number * FULL_REQUEST..(number + 1) * FULL_REQUEST).map(payment).collect()
+}
+
+fn forwarded(cluster: &Cluster, chain: ChainId, payments: &[PaymentRecord]) -> RouterRequest {
+    let (key, hash) = (SigningKey::from_seed([9; 32]), cluster.genesis.hash());
+    let batch = Batch::sign(&hash, chain, INSTITUTION, &key, vec![], payments.to_vec(), vec![]);
+    RouterRequest::Forward(Canonical((&batch).into()))
+}
+
+/// A cluster whose queues hold one full request, and whose [`CHAIN`] holds back its first batch.
+async fn stalled_cluster() -> Cluster {
     let limits =
         RouterLimits { queue_payments_max: u32::from(FULL_REQUEST), ..RouterLimits::default() };
     let cluster = Cluster::start(limits).await;
     cluster.world.plan(CHAIN, Fault::Hold);
+    cluster
+}
+
+/// Sends a request for [`CHAIN`], and returns once it has capacity or waits for it.
+async fn begin(
+    cluster: &Cluster,
+    front_end: &FrontEnd,
+    request: RouterRequest,
+) -> JoinHandle<RouterReply> {
+    let usage = || cluster.router.handler().queues.borrow()[&CHAIN].limits();
+    let (before, front_end) = (usage(), front_end.clone());
+    let asked = tokio::spawn(async move { front_end.ask(&request).await });
+    eventually(|| usage() != before).await;
+    asked
+}
+
+fn is_executed(reply: &RouterReply) -> bool {
+    matches!(reply, RouterReply::Submitted(_))
+        || matches!(reply, RouterReply::Outcomes(all) if all.iter().all(Result::is_ok))
+}
+
+#[tokio::test]
+async fn four_full_requests_and_a_small_one_wait_in_order_and_a_fifth_is_refused_whole() {
+    for is_forwarded in [false, true] {
+        let cluster = stalled_cluster().await;
+        let request = |payments: &[_]| match is_forwarded {
+            true => forwarded(&cluster, CHAIN, payments),
+            false => pay_request(payments),
+        };
+        let [full @ .., fifth] = [0, 1, 2, 3, 4].map(|it| request(&full_request(it)));
+        let elsewhere = forwarded(&cluster, OTHER_CHAIN, &full_request(5)[..1_000]);
+        let (front_end, mut asked) = (cluster.front_end("a"), Vec::new());
+        for request in full.into_iter().chain([request(&[payment(4 * FULL_REQUEST)])]) {
+            asked.push(begin(&cluster, &front_end, request).await);
+        }
+        let whole = front_end.ask(&fifth).await;
+        assert!(matches!(
+            whole,
+            RouterReply::Error(RouterError::Overloaded { retry_after_ms: 1.. })
+        ));
+        assert!(is_executed(&front_end.ask(&elsewhere).await));
+        cluster.world.release();
+        for reply in asked {
+            assert!(is_executed(&reply.await.unwrap()));
+        }
+        let executed = cluster.world.with(CHAIN, |chain| chain.executed.clone());
+        assert!(executed.into_iter().eq((0..=4 * FULL_REQUEST).map(id)));
+    }
+}
+
+#[tokio::test]
+async fn a_queue_that_stays_full_answers_overloaded_and_never_sends_the_payment() {
+    let cluster = stalled_cluster().await;
     let front_end = cluster.front_end("a");
-    let payments: Vec<_> = (0..FULL_REQUEST).map(payment).collect();
-    let (first, asked) = (front_end.clone(), payments.clone());
-    let first = tokio::spawn(async move { first.pay(&asked).await });
-    eventually(|| cluster.items(CHAIN) == usize::from(FULL_REQUEST)).await;
-    let refused = front_end.pay_one(payment(FULL_REQUEST)).await;
+    let first = begin(&cluster, &front_end, pay_request(&full_request(0))).await;
+    let refused = front_end.pay_one(payment(FULL_REQUEST + 1)).await;
     assert!(matches!(refused, Err(RouterError::Overloaded { retry_after_ms: 1.. })));
-    let whole = front_end.ask(&pay_request(&payments)).await;
-    assert!(matches!(whole, RouterReply::Error(RouterError::Overloaded { retry_after_ms: 1.. })));
     cluster.world.release();
-    assert!(first.await.unwrap().iter().all(Result::is_ok));
+    assert!(is_executed(&first.await.unwrap()));
     assert!(front_end.pay_one(payment(FULL_REQUEST)).await.is_ok());
+    assert!(!cluster.world.with(CHAIN, |chain| chain.executed.contains(&id(FULL_REQUEST + 1))));
 }
 
 #[tokio::test]

@@ -147,7 +147,7 @@ fn refusals_name_their_reason(cluster: &Cluster, client: &Programs) {
 
 /// More than a router takes: it refuses whole requests, and the client counts them.
 fn overload_is_told(cluster: &Cluster, client: &Programs) {
-    let load = ["--duration", "1", "--accounts", "1000", "--merchants", "5", "--in-flight", "16"];
+    let load = ["--duration", "1", "--accounts", "1000", "--merchants", "5", "--in-flight", "32"];
     let how = ["--once", "--signed", "institution", "--lag-probes", "0"];
     let arguments = [&load[..], &how].concat();
     // On a busy machine, one second may be too short to fill the router.
