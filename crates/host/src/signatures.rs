@@ -10,7 +10,7 @@
 //!
 //! A leader finds in the cache what it has admitted. A follower admits nothing, so it verifies on
 //! the pool. The cache changes how long execution takes, never its outcome: a signature enters it
-//! only after it was verified.
+//! only after it was verified. Every replica also caches the certificates in the proofs of refunds.
 
 mod cache;
 mod pool;

@@ -110,6 +110,15 @@ pub enum OutcomeSubject {
     Operation(Operation),
 }
 
+impl From<Subject<'_>> for OutcomeSubject {
+    fn from(subject: Subject<'_>) -> Self {
+        match subject {
+            Subject::Payment(record) => Self::Payment(*record),
+            Subject::Operation(operation) => Self::Operation(operation.clone()),
+        }
+    }
+}
+
 impl OutcomeSubject {
     /// `None` for a malformed payment.
     #[must_use]
@@ -291,10 +300,7 @@ impl OutcomeProof {
         index: u32,
     ) -> Option<Self> {
         let (subject, receipt) = outcomes.get(body, index)?;
-        let subject = match subject {
-            Subject::Payment(record) => OutcomeSubject::Payment(*record),
-            Subject::Operation(operation) => OutcomeSubject::Operation(operation.clone()),
-        };
+        let subject = subject.into();
         let tree = outcomes.tree(body);
         let path = tree.path(index)?;
         let tree = tree.commitment();

@@ -6,12 +6,12 @@ use axum::Json;
 use axum::response::Response;
 use serde::Deserialize;
 use tributary_client::{
-    AccountId, Amount, AssetCode, DocumentFingerprint, HoldReport, LookupError, PaymentDraft,
-    PaymentId, Request,
+    AccountId, Amount, AssetCode, DocumentFingerprint, LookupError, PaymentDraft, PaymentId,
+    Request,
 };
 use tributary_database::index::HoldState;
 use tributary_database::texts::{Description, Metadata};
-use tributary_reports::actions::{check_capture_leg_count, prepare_capture};
+use tributary_reports::actions::check_capture_leg_count;
 use tributary_reports::index::Index;
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -224,8 +224,8 @@ pub async fn capture_hold(
     caller.require(Scope::Pay)?;
     let request: NewCapture = body.object()?;
     let identity = Identity::new(request.id, key)?;
-    let hold = find_hold(&caller, id, optional_customer(&caller, query.customer).await?).await?;
-    check_currency(&caller, request.currency, hold.payment.asset).await?;
+    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
+    check_currency(&caller, request.currency, hold.asset).await?;
     let legs = request.legs.unwrap_or_default();
     let capture = checked_capture(&caller, &hold, request.amount, legs).await?;
     let legs: Vec<_> = capture.legs().skip(1).collect();
@@ -245,13 +245,13 @@ pub async fn capture_hold(
 
 async fn checked_capture(
     caller: &Caller,
-    hold: &HoldReport,
+    hold: &tributary_client::Payment,
     amount: Amount,
     given: Vec<NewLeg>,
 ) -> Result<Request, Problem> {
     check_capture_leg_count(given.len())
         .map_err(|rule| Code::InvalidRequest.because(rule).at("legs"))?;
-    let (merchant, legs) = (hold.payment.credit, find_legs(caller, given).await?);
+    let (merchant, legs) = (hold.credit, find_legs(caller, given).await?);
     for (index, leg) in legs.iter().enumerate() {
         let rule = if leg.merchant == merchant {
             "the hold's merchant gets `amount`: `legs` are for other merchants"
@@ -262,8 +262,7 @@ async fn checked_capture(
         };
         return Err(Code::InvalidRequest.because(rule).at(format!("legs[{index}].payee")));
     }
-    let (client, no_answer) = (caller.client(), |error| unanswered(Code::NoAnswer, &error));
-    prepare_capture(&client, hold, Some(amount), legs, (None, None)).await.map_err(no_answer)
+    Ok(Request::capture_with_legs(hold, amount, legs))
 }
 
 /// Release the rest of a hold
@@ -281,8 +280,8 @@ pub async fn void_hold(
 ) -> Result<Response, Problem> {
     caller.require(Scope::Pay)?;
     let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
-    let hold = find_hold(&caller, id, optional_customer(&caller, query.customer).await?).await?;
-    Ok(send(&caller, Request::void(&hold.payment), identity).await?.submitted())
+    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
+    Ok(send(&caller, Request::void(&hold), identity).await?.submitted())
 }
 
 impl Caller {
@@ -295,7 +294,7 @@ impl Caller {
         key: &str,
     ) -> Result<Payment, Problem> {
         self.require(Scope::Pay)?;
-        let hold = find_hold(self, hold, customer).await?;
+        let hold = held_payment(self, hold, customer).await?;
         let legs = legs.iter().map(|&(merchant, amount)| NewLeg::to(merchant, amount)).collect();
         let capture = checked_capture(self, &hold, amount, legs).await?;
         send(self, capture, Identity::new(None, Some(checked_text(key, "key")?))?).await
@@ -308,7 +307,7 @@ impl Caller {
         key: &str,
     ) -> Result<Payment, Problem> {
         self.require(Scope::Pay)?;
-        let void = Request::void(&find_hold(self, hold, customer).await?.payment);
+        let void = Request::void(&held_payment(self, hold, customer).await?);
         send(self, void, Identity::new(None, Some(checked_text(key, "key")?))?).await
     }
 }
@@ -318,12 +317,12 @@ async fn send(caller: &Caller, request: Request, identity: Identity) -> Result<P
     Submission::new(request, currency, identity).send(caller).await
 }
 
-async fn find_hold(
+async fn held_payment(
     caller: &Caller,
     id: PaymentId,
     customer: Option<AccountId>,
-) -> Result<HoldReport, Problem> {
-    match caller.client().find_hold(id, customer).await {
+) -> Result<tributary_client::Payment, Problem> {
+    match caller.client().held_payment(id, customer).await {
         Ok(hold) => Ok(hold),
         Err(error) => Err(lookup_problem(caller, Code::UnknownPayment, error, customer).await),
     }

@@ -212,7 +212,11 @@ impl NewRefund {
                 },
             );
         }
-        let problem = match caller.client().refundable(self.payment, customer).await {
+        let found = match self.amount {
+            Some(_) => caller.client().refundable_without_sum(self.payment, customer).await,
+            None => caller.client().refundable(self.payment, customer).await,
+        };
+        let problem = match found {
             Ok(found) if merchant.is_none_or(|own| own == found.payment.credit) => {
                 return Ok(found);
             }

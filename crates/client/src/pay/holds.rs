@@ -63,6 +63,19 @@ impl Client {
         .await
     }
 
+    /// The `payment` of [`Client::find_hold`], with one read less. A void needs no more, nor does a
+    /// capture of a known amount.
+    ///
+    /// # Errors
+    /// [`LookupError`].
+    pub async fn held_payment(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+    ) -> Result<Payment, LookupError> {
+        Ok(self.look_up(id, customer, OutcomeCode::Held).await?.1)
+    }
+
     /// The state of a hold that was just submitted. `hold` and `outcome` have the id and the outcome
     /// of its [`Done`](crate::Done). A chain is asked only for a repetition, which gets `held` also
     /// when the hold has ended.

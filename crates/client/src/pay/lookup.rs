@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use thiserror::Error;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId, PaymentKind, Receipt};
@@ -82,6 +83,10 @@ impl Client {
         Some(OtherPayer { id, payer: payer.await.ok()?? })
     }
 
+    pub(super) fn chains_to_search(&self, customer: Option<AccountId>) -> Vec<ChainId> {
+        customer.map_or_else(|| self.user_chains(), |it| self.chains_of(it))
+    }
+
     /// The one item with this id and the outcome `wanted`, which is `committed` or `held`.
     pub(crate) async fn look_up(
         &self,
@@ -90,19 +95,16 @@ impl Client {
         wanted: OutcomeCode,
     ) -> Result<(ChainId, Payment, Receipt), LookupError> {
         self.following(|client| async move {
-            let chains = customer.map_or_else(|| client.user_chains(), |it| client.chains_of(it));
+            let chains = client.chains_to_search(customer);
             let (mut matches, mut otherwise) = (Vec::new(), LookupError::Unknown(id));
-            for chain in chains {
-                let outcome = client.read_outcome(chain, Query::Outcome(id)).await?;
+            let reads = chains.into_iter().map(|it| client.read_outcome(it, Query::Outcome(id)));
+            for outcome in try_join_all(reads).await? {
+                let chain = outcome.answer.chain;
                 if outcome.is_withheld {
                     otherwise = withheld(id).into();
                 }
                 let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt)));
-                let found = found.filter(|(it, _)| {
-                    it.kind == PaymentKind::Payment
-                        && customer.is_none_or(|payer| payer == it.debit)
-                });
-                match found {
+                match found.filter(|(it, _)| is_payment_of(it, customer)) {
                     Some((payment, receipt)) if receipt.code == wanted => {
                         matches.push((chain, payment, receipt))
                     }
@@ -123,4 +125,9 @@ impl Client {
         })
         .await
     }
+}
+
+/// Whether it is a payment to a merchant or a hold, and of the customer if one is named.
+pub(super) fn is_payment_of(payment: &Payment, customer: Option<AccountId>) -> bool {
+    payment.kind == PaymentKind::Payment && customer.is_none_or(|payer| payer == payment.debit)
 }

@@ -1,6 +1,6 @@
 //! Refunds that name their payment. The chain makes sure that they never exceed it.
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join, try_join};
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_ledger::{refund_account, refund_time};
 use tributary_types::payment::Payment;
@@ -12,8 +12,10 @@ use tributary_wire::query::{AnswerValue, Query};
 use crate::connect::client::Client;
 use crate::errors::AskError;
 use crate::pay::id::new_payment_id;
-use crate::pay::lookup::LookupError;
+use crate::pay::lookup::{LookupError, is_payment_of};
 use crate::pay::request::Request;
+
+const NO_PROOF: AskError = AskError::OtherAnswer { asked: "the proof of a payment" };
 
 /// A committed payment to a merchant or transfer between customers, with the proof that its refunds need.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,13 +63,43 @@ impl Client {
         id: PaymentId,
         customer: Option<AccountId>,
     ) -> Result<Refundable, LookupError> {
-        let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Committed).await?;
-        if receipt.exchange_step().is_some() {
-            return Err(LookupError::IsExchange(id));
-        }
-        let proved = self.proved_payment(chain, id).await?;
-        let refunded = self.refunded(payment.debit, id).await?;
-        let leg_of = match receipt.link() {
+        let found = Box::pin(self.refundable_without_sum(id, customer));
+        let (found, refunded) = match customer {
+            Some(payer) => {
+                let (found, refunded) = join(found, self.refunded(payer, id)).await;
+                (found?, refunded?)
+            }
+            None => {
+                let found = found.await?;
+                let refunded = self.refunded(found.payment.debit, id).await?;
+                (found, refunded)
+            }
+        };
+        Ok(Refundable { refunded, ..found })
+    }
+
+    /// As [`Client::refundable`] with one read less, for a refund of a known amount. `refunded` is not
+    /// read and is zero. The chain still refuses a refund of more than the rest.
+    ///
+    /// # Errors
+    /// [`LookupError`].
+    pub async fn refundable_without_sum(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+    ) -> Result<Refundable, LookupError> {
+        let (chain, payment, proved) = match self.proved_directly(id, customer).await? {
+            Some(found) => found,
+            None => {
+                let (chain, payment, receipt) =
+                    self.look_up(id, customer, OutcomeCode::Committed).await?;
+                if receipt.exchange_step().is_some() {
+                    return Err(LookupError::IsExchange(id));
+                }
+                (chain, payment, self.proved_payment(chain, id).await?.ok_or(NO_PROOF)?)
+            }
+        };
+        let leg_of = match proved.receipt.link() {
             Some(Link::LegOf(split)) => Some(split),
             Some(Link::CaptureOf(_)) => {
                 let second = self.outcome_on(chain, id.leg(1)).await?;
@@ -75,7 +107,33 @@ impl Client {
             }
             _ => None,
         };
-        Ok(Refundable { payment, refunded, leg_of, chain, proved })
+        Ok(Refundable { payment, refunded: Amount::ZERO, leg_of, chain, proved })
+    }
+
+    /// Takes a refundable payment from its proof, if only one chain can have it. After `None`, a lookup
+    /// finds it or tells what is wrong.
+    async fn proved_directly(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+    ) -> Result<Option<(ChainId, Payment, ProvedPayment)>, AskError> {
+        // Only a lookup notices that this client lacks a chain, on which another customer may have used the id.
+        let Some(payer) = customer else { return Ok(None) };
+        self.following(|client| async move {
+            let [chain] = client.chains_of(payer)[..] else { return Ok(None) };
+            let proved = match client.proved_payment(chain, id).await {
+                Ok(Some(proved)) => proved,
+                Ok(None) | Err(AskError::Denied(_) | AskError::Refused(_)) => return Ok(None),
+                Err(error) => return Err(error),
+            };
+            let payment = proved.record.parse().ok().filter(|it| {
+                is_payment_of(it, customer)
+                    && proved.receipt.code == OutcomeCode::Committed
+                    && proved.receipt.exchange_step().is_none()
+            });
+            Ok(payment.map(|it| (chain, it, proved)))
+        })
+        .await
     }
 
     /// Reads what the customer `payee` needs to give back a transfer. That refund is a *return*: a transfer
@@ -97,7 +155,7 @@ impl Client {
         };
         let found = self.following(|client| async move {
             let mut first: Option<(ChainId, Payment)> = None;
-            for chain in payer.map_or_else(|| client.user_chains(), |it| client.chains_of(it)) {
+            for chain in client.chains_to_search(payer) {
                 let paid =
                     client.outcome_on(chain, id).await?.filter(|it| it.receipt.code.is_committed());
                 match (first, paid.and_then(|it| it.payment).filter(is_wanted)) {
@@ -111,9 +169,9 @@ impl Client {
             first.ok_or(LookupError::NotReceived(id))
         });
         let (chain, payment) = found.await?;
-        let proved = self.proved_payment(chain, id).await?;
-        let refunded = self.refunded(refund_account(&payment), id).await?;
-        Ok(Refundable { payment, refunded, leg_of: None, chain, proved })
+        let sum = self.refunded(refund_account(&payment), id);
+        let (proved, refunded) = try_join(self.proved_payment(chain, id), sum).await?;
+        Ok(Refundable { payment, refunded, leg_of: None, chain, proved: proved.ok_or(NO_PROOF)? })
     }
 
     /// Whether it is a transfer to a customer whose returns this client may read.
@@ -129,10 +187,12 @@ impl Client {
         &self,
         chain: ChainId,
         id: PaymentId,
-    ) -> BoxFuture<'_, Result<ProvedPayment, AskError>> {
+    ) -> BoxFuture<'_, Result<Option<ProvedPayment>, AskError>> {
         Box::pin(async move {
-            let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
-            proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })
+            Ok(self
+                .read_proof(chain, id, Query::ProveOutcome)
+                .await?
+                .and_then(|it| it.into_payment()))
         })
     }
 

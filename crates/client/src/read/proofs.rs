@@ -27,10 +27,12 @@ impl Client {
         self.prove_on(chain, id).await
     }
 
-    pub(crate) async fn prove_on(
+    /// The proof as the chain gives it, without what leads from the genesis to its validators.
+    pub(crate) async fn read_proof(
         &self,
         chain: ChainId,
         id: PaymentId,
+        query: fn(PaymentId) -> Query,
     ) -> Result<Option<OutcomeProof>, AskError> {
         let pick = |value| match value {
             AnswerValue::OutcomeProof(None) => Some(None),
@@ -39,16 +41,24 @@ impl Client {
             }
             _ => None,
         };
-        let read = |query| self.read_as(chain, query, "an outcome proof", pick);
+        Ok(self.read_as(chain, query(id), "an outcome proof", pick).await?.value)
+    }
+
+    pub(crate) async fn prove_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<Option<OutcomeProof>, AskError> {
+        let read = |query: fn(PaymentId) -> Query| self.read_proof(chain, id, query);
         // Old programs know only the first query. It is refused for outcomes that they do not know.
-        let answer = match read(Query::ProvePayment(id)).await {
-            Err(first @ AskError::Refused(_)) => match read(Query::ProveOutcome(id)).await {
+        let answer = match read(Query::ProvePayment).await {
+            Err(first @ AskError::Refused(_)) => match read(Query::ProveOutcome).await {
                 Err(AskError::Refused(_)) => Err(first),
                 second => second,
             },
             first => first,
         };
-        let Some(mut proof) = answer?.value else { return Ok(None) };
+        let Some(mut proof) = answer? else { return Ok(None) };
         proof.shape = self.proof_of_chain(chain).await?;
         proof.certificate.successions =
             self.successions(&proof.header, &proof.descendants, proof.shape.as_deref()).await?;

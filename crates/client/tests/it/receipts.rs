@@ -69,6 +69,8 @@ fn script(
                 certificate,
                 shape: None,
             }))),
+            Query::Refunded(..) => AnswerValue::Refunded(None),
+            Query::Outcome(_) => AnswerValue::Payment(None),
             _ => {
                 let proof =
                     OutcomeProof::from_block(header, descendants, certificate, &body, &outcomes, 1);
@@ -144,4 +146,25 @@ async fn headroom_and_a_late_clock_are_still_waited_for() {
     let setup = Setup::new();
     let (listener, _) = setup.router(move |_| Some(RouterReply::Outcomes(vec![told.pop()?])));
     assert!(setup.client(&[&listener]).await.send(draft(0)).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_refund_takes_a_committed_payment_of_its_customer_from_the_proof() {
+    let (setup, own) = (Setup::new(), *draft(0).payment());
+    let other = Payment { debit: draft(1).payment().debit, ..own };
+    for (proved, code, is_refundable) in [
+        (own, OutcomeCode::Committed, true),
+        (own, OutcomeCode::Held, false),
+        (other, OutcomeCode::Committed, false),
+    ] {
+        let executed = [(proved, receipt(code)); 2];
+        let (listener, router) = setup.router(script(&setup.genesis, &executed, CHAIN, vec![]));
+        let client = setup.client(&[&listener]).await;
+        let found = client.refundable_without_sum(own.id, Some(own.debit)).await;
+        assert_eq!(found.as_ref().ok().map(|it| it.payment), is_refundable.then_some(own));
+        let reads = if is_refundable { 1 } else { 2 };
+        assert_eq!(router.asked().len(), reads);
+        assert_eq!(client.refundable(own.id, Some(own.debit)).await, found);
+        assert_eq!(router.asked().len(), 2 * reads + 1);
+    }
 }

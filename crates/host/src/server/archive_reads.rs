@@ -14,7 +14,8 @@ use tributary_types::BlockHeight;
 use tributary_wire::node::NodeError;
 
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS};
-use crate::history::archive::history::ReadError;
+use crate::history::archive::block::Block;
+use crate::history::archive::history::{self, ReadError};
 use crate::history::packs::Downloads;
 use crate::node::measure;
 
@@ -64,6 +65,32 @@ impl ArchiveReads {
     pub fn new(reads_max: usize, threads_max: usize) -> Self {
         let store = Lane::new(STORE_READS_MAX, STORE_READ_THREADS);
         Self { disk: Lane::new(reads_max, threads_max), store }
+    }
+
+    /// A cached block needs no other thread.
+    pub async fn block(
+        &self,
+        chain: &ChainHandle,
+        height: BlockHeight,
+    ) -> Result<Arc<Block>, NodeError> {
+        if let Some(block) = chain.reader.cached(height) {
+            return Ok(block);
+        }
+        let reader = chain.reader.clone();
+        self.run(chain, move |_| history::block(&reader, height)).await
+    }
+
+    /// As [`ArchiveReads::block`], with its receipts tree built.
+    pub async fn block_with_tree(
+        &self,
+        chain: &ChainHandle,
+        height: BlockHeight,
+    ) -> Result<Arc<Block>, NodeError> {
+        if let Some(block) = chain.reader.cached(height).filter(|it| it.has_tree()) {
+            return Ok(block);
+        }
+        let reader = chain.reader.clone();
+        self.run(chain, move |_| history::block(&reader, height).inspect(|it| _ = it.tree())).await
     }
 
     /// Runs one read. If a block is missing, it is fetched from other replicas and the read is

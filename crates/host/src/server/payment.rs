@@ -7,8 +7,6 @@ use tributary_wire::query::{AnswerValue, PaymentFound};
 
 use super::query::{Queries, wrong_reply_kind};
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
-use crate::history::archive::blocks::BlockReader;
-use crate::history::archive::history::{self, ReadError};
 use crate::history::archive::search::Search;
 
 /// The payment or operation and its latest outcome on this chain.
@@ -19,8 +17,16 @@ pub async fn find(
 ) -> Result<(AsOf, Option<PaymentFound>), NodeError> {
     let (as_of, position) = locate(queries, chain, id).await?;
     let Some(position) = position else { return Ok((as_of, None)) };
-    let reader = chain.reader.clone();
-    let found = queries.archive.run(chain, move |_| read(&reader, position)).await?;
+    let block = queries.archive.block(chain, position.height()).await?;
+    let found = block.outcome(position.index()).map(|(subject, receipt)| PaymentFound {
+        payment: match subject {
+            Subject::Payment(record) => record.parse().ok(),
+            Subject::Operation(_) => None,
+        },
+        receipt: *receipt,
+        position,
+        time: block.header.time,
+    });
     Ok((as_of, found))
 }
 
@@ -68,23 +74,5 @@ pub async fn submitter(
         _ => None,
     };
     let Some(position) = position else { return Ok(None) };
-    let reader = chain.reader.clone();
-    let found = queries.archive.run(chain, move |_| {
-        Ok(history::block(&reader, position.height())?.submitter(position.index()))
-    });
-    found.await
-}
-
-fn read(reader: &BlockReader, position: Position) -> Result<Option<PaymentFound>, ReadError> {
-    let block = history::block(reader, position.height())?;
-    let found = block.outcome(position.index()).map(|(subject, receipt)| PaymentFound {
-        payment: match subject {
-            Subject::Payment(record) => record.parse().ok(),
-            Subject::Operation(_) => None,
-        },
-        receipt: *receipt,
-        position,
-        time: block.header.time,
-    });
-    Ok(found)
+    Ok(queries.archive.block(chain, position.height()).await?.submitter(position.index()))
 }

@@ -11,10 +11,10 @@ use tributary_chain::record::RecordSubject;
 use tributary_chain::{Certificate, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{
-    BlockProof, ClearingProofParts, DocumentProof, ExchangeProof, OutcomeProof, RecordProofParts,
+    BlockProof, ClearingProofParts, DocumentProof, ExchangeProof, RecordProofParts,
     RoutesProofParts, ShapeProofParts, StateProofParts, TopologyProofParts,
 };
-use tributary_types::{AccountId, BlockHeight, ExchangeStep, Link, PaymentId, Position};
+use tributary_types::{AccountId, BlockHeight, ExchangeStep, Link, PaymentId};
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -22,9 +22,8 @@ use super::archive_reads::ArchiveReads;
 use super::payment::{find, locate};
 use super::query::{Queries, newest, wrong_reply_kind};
 use crate::chain::{AsOf, ChainHandle, Found, ProofCapture, StateRead};
-use crate::history::archive::blocks::BlockReader;
 use crate::history::archive::descent::{self, Certified};
-use crate::history::archive::history::{self, ReadError};
+use crate::history::archive::history;
 use crate::history::archive::search::Search;
 
 /// How long a proof waits for a certificate.
@@ -145,10 +144,13 @@ pub async fn payment(
 ) -> Result<(AsOf, AnswerValue), NodeError> {
     let (as_of, position) = locate(queries, chain, id).await?;
     let Some(position) = position else { return Ok((as_of, AnswerValue::OutcomeProof(None))) };
-    let certified = certified(&queries.archive, chain, position.height()).await?;
-    let reader = chain.reader.clone();
-    let proof = queries.archive.run(chain, move |_| outcome(&reader, position, certified.clone()));
-    Ok((as_of, AnswerValue::OutcomeProof(proof.await?.map(Box::new))))
+    let block = queries.archive.block_with_tree(chain, position.height()).await?;
+    let certified = match block.certified() {
+        Some(kept) => kept,
+        None => certified(&queries.archive, chain, position.height()).await?,
+    };
+    block.keep_certified(&certified);
+    Ok((as_of, AnswerValue::OutcomeProof(block.prove(position.index(), certified).map(Box::new))))
 }
 
 /// Proves the document of a payment, by the block that accepted the payment.
@@ -200,18 +202,6 @@ pub async fn exchange(
         Ok(ExchangeProof::from_block(signed.clone(), &block.body, &block.outcomes, id))
     });
     Ok((as_of, AnswerValue::ExchangeProof(proof.await?.map(Box::new))))
-}
-
-fn outcome(
-    reader: &BlockReader,
-    position: Position,
-    certified: Certified,
-) -> Result<Option<OutcomeProof>, ReadError> {
-    let block = history::block(reader, position.height())?;
-    let (body, outcomes) = (&block.body, &block.outcomes);
-    let Certified { header, descendants, certificate } = certified;
-    let index = position.index();
-    Ok(OutcomeProof::from_block(header, descendants, certificate, body, outcomes, index))
 }
 
 /// The certificate for the block at a height. Asks for signatures if needed, and waits for them.

@@ -2,12 +2,10 @@
 //!
 //! Payments wait for this work, so it has threads of its own beside those for other reads of the archive.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use tributary_chain::DenseTree;
 use tributary_chain::epoch::CertifiedBlock;
 use tributary_chain::merkle::RangePath;
 use tributary_decisions::rights::Reader;
@@ -26,24 +24,17 @@ use crate::history::archive::descent::Certified;
 use crate::history::archive::history;
 
 pub const RECEIPT_THREADS: usize = 2;
-/// Receipts trees that are kept for the other batches of their blocks. A full block's has 512 KiB.
-const TREES_MAX: usize = 16;
 
 #[derive(Debug)]
 pub struct ReceiptProofs {
     reads: ArchiveReads,
-    trees: Arc<Trees>,
 }
-
-/// By receipts root, oldest first.
-#[derive(Debug, Default)]
-struct Trees(Mutex<VecDeque<(Hash, Arc<OnceLock<DenseTree>>)>>);
 
 impl ReceiptProofs {
     /// Works on at most `batches_max` batches at once.
     #[must_use]
     pub fn new(batches_max: usize) -> Self {
-        Self { reads: ArchiveReads::new(batches_max, RECEIPT_THREADS), trees: Arc::default() }
+        Self { reads: ArchiveReads::new(batches_max, RECEIPT_THREADS) }
     }
 
     /// Waits for the certificate of an executed batch.
@@ -54,12 +45,9 @@ impl ReceiptProofs {
         reused: Vec<u32>,
     ) -> Result<ProvedReceipts, NodeError> {
         chain.want_certificate()?;
-        let (blocks, trees, count) =
-            (chain.reader.clone(), Arc::clone(&self.trees), receipts.len());
-        let path = self.reads.run(chain, move |_| {
-            Ok(trees.path(&*history::block(&blocks, height)?, first_index, count))
-        });
-        let (path, newest) = tokio::try_join!(path, certified_from(chain, height))?;
+        let executed = self.reads.block_with_tree(chain, height);
+        let (executed, newest) = tokio::try_join!(executed, certified_from(chain, height))?;
+        let path = range_path(&executed, first_index, receipts.len());
         let block = if newest.header.height == height {
             let (header, certificate) = (newest.header.clone(), newest.certificate.clone());
             CertifiedBlock { header, descendants: Vec::new(), certificate }
@@ -116,13 +104,13 @@ impl ReceiptProofs {
         if height > as_of.height {
             return Err(NodeError::Refused(format!("chain {} has no block {height}", chain.chain)));
         }
-        let (blocks, trees) = (chain.reader.clone(), Arc::clone(&self.trees));
+        let blocks = chain.reader.clone();
         let path = self.reads.run(chain, move |_| {
             let block = history::block(&blocks, height)?;
             let is_own = |at| block.submitter(at).map(Reader::Institution) == Some(reader);
             let may_read =
                 reader == Reader::Unrestricted || (index..).take(count as usize).all(is_own);
-            Ok(may_read.then(|| trees.path(&block, index, count as usize)).flatten())
+            Ok(may_read.then(|| range_path(&block, index, count as usize)).flatten())
         });
         let path = path
             .await?
@@ -131,24 +119,8 @@ impl ReceiptProofs {
     }
 }
 
-impl Trees {
-    fn path(&self, block: &Block, first: u32, count: usize) -> Option<RangePath> {
-        let (tree, first) = (self.entry(block.header.receipts_root), first as usize);
-        tree.get_or_init(|| block.outcomes.tree(&block.body)).range_path(first..first + count)
-    }
-
-    fn entry(&self, root: Hash) -> Arc<OnceLock<DenseTree>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, tree)) = all.iter().find(|(known, _)| *known == root) {
-            return Arc::clone(tree);
-        }
-        if all.len() == TREES_MAX {
-            all.pop_front();
-        }
-        let tree = Arc::default();
-        all.push_back((root, Arc::clone(&tree)));
-        tree
-    }
+fn range_path(block: &Block, first: u32, count: usize) -> Option<RangePath> {
+    block.tree().range_path(first as usize..first as usize + count)
 }
 
 fn check_height(height: BlockHeight) -> Result<(), NodeError> {

@@ -59,10 +59,19 @@ impl SignaturePool {
                 Some(SignatureCheck { key: (*owner)?, message, signature })
             })
             .collect();
-        let answers = self.answer(&checks, &self.admission);
-        let good = checks.iter().zip(answers).filter(|(_, holds)| *holds);
-        self.cache.remember(good.map(|(check, _)| check));
+        self.answer_and_remember(&checks, &self.admission);
         true
+    }
+
+    fn answer_and_remember(
+        &self,
+        checks: &[SignatureCheck],
+        metrics: &SignatureMetrics,
+    ) -> Vec<bool> {
+        let answers = self.answer(checks, metrics);
+        let good = checks.iter().zip(&answers).filter(|(_, holds)| **holds);
+        self.cache.remember(good.map(|(check, _)| check));
+        answers
     }
 
     /// One answer for each check. Signatures in the cache are not verified again.
@@ -92,6 +101,10 @@ impl SignaturePool {
 impl SignatureVerifier for SignaturePool {
     fn verify(&self, checks: &[SignatureCheck]) -> Vec<bool> {
         self.answer(checks, &self.execution)
+    }
+
+    fn verify_recurring(&self, checks: &[SignatureCheck]) -> Vec<bool> {
+        self.answer_and_remember(checks, &self.execution)
     }
 }
 
@@ -134,6 +147,8 @@ mod tests {
         let good = checks.iter().zip(&alone).filter(|(_, holds)| **holds);
         pool.cache.remember(good.step_by(2).map(|(check, _)| check));
         assert_eq!(pool.verify(&checks), alone);
+        assert_eq!(pool.verify_recurring(&checks), alone);
+        assert_eq!(pool.cache.look_up(&checks), alone, "no good one is verified again");
     }
 
     #[test]

@@ -20,6 +20,11 @@ pub trait SignatureVerifier: Debug + Send + Sync {
     /// Returns one result for each check, in order. Each must equal [`SignatureCheck::holds`],
     /// always and on every replica. Otherwise replicas diverge.
     fn verify(&self, checks: &[SignatureCheck]) -> Vec<bool>;
+
+    /// As [`verify`](Self::verify), for signatures that later blocks are likely to contain again.
+    fn verify_recurring(&self, checks: &[SignatureCheck]) -> Vec<bool> {
+        self.verify(checks)
+    }
 }
 
 /// Verifies on the calling thread.

@@ -312,7 +312,8 @@ impl Ledger {
             Some(self.signatures_of(proved)?.into_iter().map(&mut place_of).collect())
         });
         let needed: Vec<Option<Vec<usize>>> = needed.collect();
-        let answers = if checks.is_empty() { Vec::new() } else { verifier.verify(&checks) };
+        let answers =
+            if checks.is_empty() { Vec::new() } else { verifier.verify_recurring(&checks) };
         let holds = |at: usize| answers.get(at).copied().unwrap_or_else(|| checks[at].holds());
         needed.into_iter().map(|it| it.is_some_and(|it| it.into_iter().all(holds))).collect()
     }

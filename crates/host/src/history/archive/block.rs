@@ -3,21 +3,28 @@
 //! Outcomes are numbered in the order of [`BlockOutcomes`]: first the body's items, per batch its
 //! operations and then its payments, then the late outcomes.
 
+use std::sync::OnceLock;
+
 use tributary_chain::terms::{self, Terms};
-use tributary_chain::{Batch, Body, Header};
+use tributary_chain::{Batch, Body, DenseTree, Header};
 use tributary_ledger::outcome::{BlockOutcomes, Subject};
+use tributary_ledger::proof::{OutcomeProof, OutcomeSubject};
 use tributary_replica::store::{StorageFault, StoredBlock};
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, InstitutionId, PaymentId, Position, Receipt};
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+use crate::history::archive::descent::Certified;
+
+#[derive(Debug, Clone)]
 pub struct Block {
     pub header: Header,
     pub body: Body,
     pub outcomes: BlockOutcomes,
     /// Index of each batch's first outcome.
     batch_starts: Vec<usize>,
+    tree: OnceLock<DenseTree>,
+    certified: OnceLock<Box<Certified>>,
 }
 
 impl Block {
@@ -47,7 +54,38 @@ impl Block {
         if count != outcomes.receipts.len() {
             return Err(format!("{count} items, {} receipts", outcomes.receipts.len()));
         }
-        Ok(Self { header, body, outcomes, batch_starts })
+        let (tree, certified) = Default::default();
+        Ok(Self { header, body, outcomes, batch_starts, tree, certified })
+    }
+
+    /// The receipts tree, of 64 bytes per outcome. The first call hashes the whole block.
+    pub fn tree(&self) -> &DenseTree {
+        self.tree.get_or_init(|| self.outcomes.tree(&self.body))
+    }
+
+    pub fn has_tree(&self) -> bool {
+        self.tree.get().is_some()
+    }
+
+    /// The certificate of an earlier proof.
+    pub fn certified(&self) -> Option<Certified> {
+        self.certified.get().map(|it| Certified::clone(it))
+    }
+
+    /// Does nothing if it has more headers than the block has outcomes, because the cache counts only those.
+    pub fn keep_certified(&self, certified: &Certified) {
+        if certified.descendants.len() < self.outcome_count() {
+            self.certified.get_or_init(|| Box::new(certified.clone()));
+        }
+    }
+
+    /// The proof of the outcome at an index.
+    pub fn prove(&self, index: u32, certified: Certified) -> Option<OutcomeProof> {
+        let Certified { header, descendants, certificate } = certified;
+        let (subject, &receipt) = self.outcome(index)?;
+        let (subject, shape) = (OutcomeSubject::from(subject), None);
+        let (tree, path) = (self.tree().commitment(), self.tree().path(index)?);
+        Some(OutcomeProof { header, descendants, certificate, subject, receipt, tree, path, shape })
     }
 
     #[must_use]

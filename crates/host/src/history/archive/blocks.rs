@@ -103,14 +103,27 @@ impl BlockReader {
     /// The decoded block at a height; `None` if this replica lacks it. A replica that a snapshot
     /// took past some blocks lacks them until they are fetched.
     pub fn block(&self, height: BlockHeight) -> Result<Option<Arc<Block>>, StorageFault> {
-        if let Some(block) = lock(&self.cache).get(height) {
+        if let Some(block) = self.cached(height) {
             return Ok(Some(block));
         }
         let Some(stored) = self.stored(height)? else { return Ok(None) };
-        let block = Arc::new(Block::decode(&stored)?);
+        let block = Block::decode(&stored)?;
         self.decoded.fetch_add(1, Ordering::Relaxed);
-        lock(&self.cache).put(block.clone());
-        Ok(Some(block))
+        Ok(Some(self.keep(block)))
+    }
+
+    /// The block if it is cached. This never waits for the disk.
+    pub fn cached(&self, height: BlockHeight) -> Option<Arc<Block>> {
+        lock(&self.cache).get(height)
+    }
+
+    /// Caches a block. Threads that have decoded it at the same time get the same copy.
+    pub fn keep(&self, block: Block) -> Arc<Block> {
+        let (height, block) = (block.header.height, Arc::new(block));
+        // Freed outside the lock, which the network's threads take too.
+        let evicted = lock(&self.cache).put(Arc::clone(&block));
+        drop(evicted);
+        self.cached(height).unwrap_or(block)
     }
 
     /// How often [`BlockReader::block`] had to read a block that was not cached.

@@ -44,11 +44,12 @@ impl BlockCache {
         Some(block.clone())
     }
 
-    /// Caches a block, unless it is too large for the cache.
-    pub fn put(&mut self, block: Arc<Block>) {
+    /// Caches a block, unless it is too large for the cache. Returns the evicted ones.
+    pub fn put(&mut self, block: Arc<Block>) -> Vec<Arc<Block>> {
+        let mut evicted = Vec::new();
         let (height, weight) = (block.header.height, weight_of(&block));
         if weight > self.weight_max || self.blocks.contains_key(&height) {
-            return;
+            return evicted;
         }
         self.moment += 1;
         self.weight += weight;
@@ -59,7 +60,9 @@ impl BlockCache {
             && let Some((_, block)) = self.blocks.remove(&oldest)
         {
             self.weight -= weight_of(&block);
+            evicted.push(block);
         }
+        evicted
     }
 }
 

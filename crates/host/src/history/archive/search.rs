@@ -19,7 +19,6 @@
 use memchr::memmem::Finder;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
-use tributary_replica::store::StoredBlock;
 use tributary_types::{BlockHeight, OutcomeCode, PaymentId, PaymentRecord, Position, TimeMs};
 
 use crate::history::archive::block::Block;
@@ -158,28 +157,34 @@ impl<'a> Search<'a> {
     /// before the window. If its time is later, it was fetched after the window was determined.
     fn require_before(&self, height: BlockHeight, time: TimeMs) -> Result<(), ReadError> {
         let below = BlockHeight::new(height.get().saturating_sub(1));
-        if below == BlockHeight::new(0) || self.stored(below)?.header.time < time {
+        if below == BlockHeight::new(0)
+            || self.reader.header(below)?.is_some_and(|it| it.time < time)
+        {
             return Ok(());
         }
         Err(ReadError::Missing { chain: self.reader.chain(), height: below })
     }
 
-    /// The outcomes in one block that used up the id.
+    /// The outcomes in one block that used up the id. A block with the id is cached, because the caller
+    /// reads it next.
     fn look(&self, height: BlockHeight) -> Result<Vec<Hit>, ReadError> {
-        let stored = self.stored(height)?;
+        if !(self.is_wanted)() {
+            return Err(ReadError::Abandoned);
+        }
+        if let Some(block) = self.reader.cached(height) {
+            let hits = self.hits_in(&block);
+            if hits.is_empty() {
+                self.reader.note_ids(height, IdTimes::of(&block));
+            }
+            return Ok(hits);
+        }
+        let missing = ReadError::Missing { chain: self.reader.chain(), height };
+        let stored = self.reader.stored(height)?.ok_or(missing)?;
         let occurs = self.finder.find(&stored.body).is_some()
             || self.finder.find(&stored.outcomes).is_some();
         let block = Block::decode(&stored)?;
         self.reader.note_ids(height, IdTimes::of(&block));
-        Ok(if occurs { self.hits_in(&block) } else { Vec::new() })
-    }
-
-    fn stored(&self, height: BlockHeight) -> Result<StoredBlock, ReadError> {
-        if !(self.is_wanted)() {
-            return Err(ReadError::Abandoned);
-        }
-        let missing = ReadError::Missing { chain: self.reader.chain(), height };
-        self.reader.stored(height)?.ok_or(missing)
+        Ok(if occurs { self.hits_in(&self.reader.keep(block)) } else { Vec::new() })
     }
 
     fn hits_in(&self, block: &Block) -> Vec<Hit> {
@@ -202,6 +207,7 @@ mod tests {
     use crate::history::archive::block::samples::{
         committed, payment, pending, replica_with, stored_block, stored_block_of,
     };
+    use tributary_replica::store::StoredBlock;
     use tributary_types::payment::Payment;
     use tributary_types::{Amount, OutcomeCode as Code, Receipt};
     use tributary_wire::node::ArchivedBlock;
@@ -233,6 +239,17 @@ mod tests {
             assert_eq!(find(&reader, id(1_000), 20).unwrap(), expected, "{block_time}");
             assert_eq!(find(&reader, id(600), 20).unwrap(), None);
         }
+    }
+
+    #[test]
+    fn a_search_and_all_proofs_of_a_block_share_one_decoding_and_one_tree() {
+        let ids = [7, 8].map(|byte| PaymentId::new(TimeMs::new(1_000), [byte; 10]));
+        let reader = replica_with(&[stored_block(1, 1_000, ids.map(committed).into(), vec![])]);
+        let [first, second] = ids.map(|id| {
+            history::block(&reader, find(&reader, id, 1).unwrap().unwrap().height()).unwrap()
+        });
+        assert!(std::ptr::eq(first.tree(), second.tree()));
+        assert_eq!(reader.decoded(), 0, "only the search has decoded it");
     }
 
     #[test]
