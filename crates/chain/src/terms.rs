@@ -3,6 +3,7 @@
 //! Terms travel beside the payment's record, as owner signatures do. So a payment without terms
 //! costs nothing more, and histories and proofs have the same records for all payments.
 
+mod content;
 mod encoding;
 pub(crate) mod list;
 
@@ -13,6 +14,7 @@ use tributary_types::{
     TimeMs, canonical,
 };
 
+pub use self::content::contents;
 pub use self::list::TermsOfAll;
 use crate::certificate::Certificate;
 pub use crate::features::exchange::path::{
@@ -318,25 +320,6 @@ impl Terms {
             Purpose::Split(_) => Some(Link::LegOf(id)),
             Purpose::Exchange(_) => Some(Link::ExchangeOf(id)),
         }
-    }
-
-    /// Identifies what a payment asks for. It leaves out what may differ in a retry: the id,
-    /// the time for which the key is kept, and the proof of a refunded payment.
-    #[must_use]
-    pub fn content(&self, record: &PaymentRecord) -> Hash {
-        self.content_under(self.key.map(|key| key.hash), record)
-    }
-
-    /// The [`content`](Self::content) of the same payment if its key had this hash.
-    #[must_use]
-    pub fn content_under(&self, key_hash: Option<u128>, record: &PaymentRecord) -> Hash {
-        let mut bytes = record.to_bytes();
-        key_hash.encode(&mut bytes);
-        self.purpose.encode_without_proof(&mut bytes);
-        self.document.inspect(|document| document.encode(&mut bytes));
-        // No tag is needed: an amount is shorter than a fingerprint, so the length shows which are present.
-        self.fee_max.inspect(|most| most.encode(&mut bytes));
-        Domain::Terms.hash(&bytes[PaymentId::BYTES_MIN..])
     }
 }
 

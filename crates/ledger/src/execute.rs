@@ -20,11 +20,12 @@ pub mod owners;
 pub mod party;
 pub(crate) mod payment;
 pub(crate) mod permit;
+pub(crate) mod prepared;
 mod read_ahead;
 pub(crate) mod rules_change;
 
 use tributary_chain::{
-    Action, Batch, Body, ClockReport, Delivery, Header, InboxError, Message, Operation,
+    Action, Batch, Body, ClockReport, Delivery, Header, InboxError, Message, Operation, terms,
 };
 use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt, TimeMs};
 
@@ -33,14 +34,18 @@ use crate::execute::owners::{
     BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier,
 };
 use crate::execute::payment::{PaymentContext, PaymentSignature, moved};
+use crate::execute::prepared::{PreparedBody, PreparedTerms};
 use crate::ledger::{BlockResult, ChainState, Ledger};
 use crate::outcome::{Subject, receipts_root};
 use crate::refusal::RuleBroken;
 use crate::resharding::{Item, ShapeMessage};
 use crate::state::id_window::{Fingerprint, Fingerprints};
+use crate::terms::KeyTags;
 
 /// Number of payments that are hashed together.
 const CHUNK_PAYMENTS: usize = 64;
+/// A key's slot in the table is prefetched this many payments with terms before its own.
+const KEYS_AHEAD: usize = 8;
 
 impl Ledger {
     /// Executes the next block. `body_root` is the hash of the body's canonical bytes.
@@ -55,7 +60,7 @@ impl Ledger {
         body_root: Hash,
         verifier: &dyn SignatureVerifier,
     ) -> BlockResult {
-        self.execute_body(body, body_root, verifier, true)
+        self.execute_prepared(&self.prepare(body), body_root, verifier, true)
     }
 
     /// As [`Ledger::execute_with`], for the replica that made the block. It verified each batch's
@@ -66,7 +71,7 @@ impl Ledger {
         body_root: Hash,
         verifier: &dyn SignatureVerifier,
     ) -> BlockResult {
-        self.execute_body(body, body_root, verifier, false)
+        self.execute_prepared(&self.prepare(body), body_root, verifier, false)
     }
 
     /// The time of a block with these clock reports, after a block of the time `previous`.
@@ -75,9 +80,10 @@ impl Ledger {
         block_time(previous, clocks, &self.validators().numbers, self.parameters().time_step_ms_max)
     }
 
-    fn execute_body(
+    /// As [`Ledger::execute_with`], or as [`Ledger::execute_own`] without `verify_batches`.
+    pub fn execute_prepared(
         &mut self,
-        body: &Body,
+        PreparedBody { body, tags }: &PreparedBody<'_>,
         body_root: Hash,
         verifier: &dyn SignatureVerifier,
         verify_batches: bool,
@@ -98,8 +104,8 @@ impl Ledger {
             hf.announce_postponed(&mut self.core);
         }
         let signature_results = self.verify(body, verifier, verify_batches);
-        for (batch, signature_results) in body.batches.iter().zip(&signature_results) {
-            self.run_batch(&mut block, batch, signature_results, verifier);
+        for ((batch, tags), results) in body.batches.iter().zip(tags).zip(&signature_results) {
+            self.run_batch(&mut block, batch, tags, results, verifier);
         }
         match &mut self.chain_state {
             ChainState::User(user) => user.end_block(&mut self.core, &mut block),
@@ -213,6 +219,7 @@ impl Ledger {
         &mut self,
         block: &mut Block,
         batch: &Batch,
+        tags: &[KeyTags],
         signature_results: &BatchSignatureResults,
         verifier: &dyn SignatureVerifier,
     ) {
@@ -231,7 +238,15 @@ impl Ledger {
         }
         let terms = if refused.is_none() { &batch.terms[..] } else { &[] };
         let proofs = self.verify_refund_proofs(terms, verifier);
-        self.run_payments(block, batch, refused, &signature_results.owners, &proofs);
+        let contents = terms::contents(terms, &batch.payments);
+        let terms = terms.iter().enumerate().map(|(at, entry)| PreparedTerms {
+            payment: entry.payment,
+            terms: &entry.terms,
+            tags: &tags[at],
+            content: &contents[at],
+            is_proved: proofs[at],
+        });
+        self.run_payments(block, batch, refused, &signature_results.owners, &Vec::from_iter(terms));
     }
 
     fn run_payments(
@@ -240,10 +255,11 @@ impl Ledger {
         batch: &Batch,
         refused: Option<OutcomeCode>,
         signature_results: &[Option<SignatureResult>],
-        proofs: &[bool],
+        all_terms: &[PreparedTerms<'_>],
     ) {
         let mut signatures = batch.owner_signatures.iter().zip(signature_results).peekable();
-        let mut all_terms = batch.terms.iter().zip(proofs).peekable();
+        let mut terms_ahead = all_terms.iter().skip(KEYS_AHEAD);
+        let mut all_terms = all_terms.iter().peekable();
         let mut index = 0;
         // Reused for each chunk.
         let mut contents = self.fingerprints(CHUNK_PAYMENTS.min(batch.payments.len()));
@@ -253,12 +269,14 @@ impl Ledger {
             for (record, content) in chunk.iter().zip(contents) {
                 let row_hints = self.row_hints(&mut ahead, index as usize);
                 let payment = record.parse();
-                let terms = all_terms.next_if(|(entry, _)| entry.payment == index);
-                let terms = terms.map(|(entry, is_proved)| (&entry.terms, *is_proved));
+                let terms = all_terms.next_if(|it| it.payment == index);
+                if let Some(later) = terms.and_then(|_| terms_ahead.next()) {
+                    self.core.prefetch_keys(later.tags);
+                }
                 let signed = signatures.next_if(|(entry, _)| entry.payment == index);
                 let owner_signature = signed.map(|(entry, result)| PaymentSignature {
                     signature: &entry.signature,
-                    terms: terms.map(|(terms, _)| terms),
+                    terms: terms.map(|it| it.terms),
                     result: *result,
                 });
                 let receipt = match (&payment, refused) {
@@ -278,8 +296,8 @@ impl Ledger {
                         };
                         match terms {
                             None => self.run_payment(block, &context, *content),
-                            Some((terms, is_proved)) => self
-                                .run_payment_with_terms(block, &context, terms, is_proved)
+                            Some(terms) => self
+                                .run_payment_with_terms(block, &context, terms)
                                 .unwrap_or_else(Receipt::from),
                         }
                     }

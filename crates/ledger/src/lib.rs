@@ -60,6 +60,7 @@ pub use collections::index_key::IndexKey;
 pub use collections::queue::QueueCommitment;
 pub use engine::{BftState, EngineState};
 pub use epochs::EpochsView;
+pub use execute::prepared::PreparedBody;
 pub use execute::rules_change::RulesView;
 pub use features::{charter as governance, clearing, compliance};
 pub use genesis::{ChainKind, ChainSpec, Genesis, GenesisError, Parameters};

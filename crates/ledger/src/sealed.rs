@@ -28,8 +28,8 @@ use std::collections::BTreeMap;
 use tributary_types::{Slot, SlotRange};
 
 pub(crate) use self::log::Log;
+pub use self::page::{HashedPage, SealedId, SealedInfo, SealedPage};
 pub use self::page::{LogId, PAGE_RECORDS_MAX, RecordKey, SealedError};
-pub use self::page::{SealedId, SealedInfo, SealedPage};
 pub(crate) use self::parts::{Directory, Records};
 pub use self::search::{Found, Read, Search};
 

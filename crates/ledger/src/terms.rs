@@ -9,6 +9,7 @@ mod keys;
 mod refunds;
 mod splits;
 mod state;
+mod tags;
 
 use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
@@ -18,6 +19,7 @@ pub use self::holds::{AccountHolds, Hold};
 pub use self::keys::{KeptKey, KeyScope};
 pub use self::refunds::{RefundedPayment, refund_account, refund_time};
 pub(crate) use self::state::TermsState;
+pub(crate) use self::tags::KeyTags;
 
 use crate::sealed::Read;
 use crate::state::Core;
@@ -37,13 +39,17 @@ impl Core {
     }
 
     /// Adds every read of sealed pages that the payments of a batch can need.
-    pub(crate) fn add_reads_of(&self, batch: &Batch, reads: &mut Vec<Read>) {
-        for entry in &batch.terms {
+    pub(crate) fn add_reads_of(&self, batch: &Batch, tags: &[KeyTags], reads: &mut Vec<Read>) {
+        for (entry, tags) in batch.terms.iter().zip(tags) {
+            let is_new =
+                tags[0].is_some() && tags.iter().flatten().all(|it| !self.may_be_sealed(*it));
+            if is_new && matches!(entry.terms.purpose, Purpose::Plain) {
+                continue;
+            }
             let payment = batch.payments.get(entry.payment as usize).map(|it| it.parse());
             let Some(Ok(payment)) = payment else { continue };
             let (institution, (debit, credit)) = (batch.institution, entry.terms.parties(&payment));
-            for hash in entry.terms.key.iter().flat_map(|key| [Some(key.hash), key.alias]).flatten()
-            {
+            for hash in entry.terms.key.iter().filter(|_| !is_new).flat_map(|key| key.hashes()) {
                 self.add_reads_of_key(&KeyScope { institution, debit, credit, hash }, reads);
             }
             if let Purpose::Refund(refund) = &entry.terms.purpose {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tributary_chain::Body;
-use tributary_ledger::{BlockResult, Ledger};
+use tributary_ledger::{BlockResult, PreparedBody};
 use tributary_types::codec::decode_exact;
 use tributary_types::{BlockHeight, Hash};
 
@@ -210,24 +210,26 @@ impl Replica {
         match (&entry.body, proposed) {
             (None, _) => {}
             (Some(bytes), Some(own)) => {
-                if !self.supply_sealed(&own.body)? {
+                let prepared = self.ledger.prepare(&own.body);
+                if !self.supply_sealed(&prepared)? {
                     // The block stays in flight, so that its callers are told if leadership is lost
                     // meanwhile.
                     self.in_flight.push_front(own);
                     self.unfinished_work.committed.push_front(Ok(entry));
                     return Ok(());
                 }
-                self.execute(bytes, entry.root, &own.body, &own.requests, true)?;
+                self.execute(bytes, entry.root, &prepared, &own.requests, true)?;
             }
             (Some(bytes), None) => {
                 let body = entry.decoded.take().map_or_else(|| decode_exact(bytes), Ok);
                 let body = body.map_err(|error| Fatality::Undecodable { index, error })?;
-                if !self.supply_sealed(&body)? {
+                let prepared = self.ledger.prepare(&body);
+                if !self.supply_sealed(&prepared)? {
                     entry.decoded = Some(body);
                     self.unfinished_work.committed.push_front(Ok(entry));
                     return Ok(());
                 }
-                self.execute(bytes, entry.root, &body, &Requests::default(), false)?;
+                self.execute(bytes, entry.root, &prepared, &Requests::default(), false)?;
             }
         }
         if !self.is_stopped() {
@@ -242,15 +244,14 @@ impl Replica {
         &mut self,
         bytes: &Bytes,
         root: Option<Hash>,
-        body: &Body,
+        prepared: &PreparedBody<'_>,
         requests: &Requests,
         is_own: bool,
     ) -> Result<(), Fatality> {
         let body_root = root.unwrap_or_else(|| Body::root_of_bytes(bytes));
-        let verifier = self.config.verifier.as_ref();
-        let execute = if is_own { Ledger::execute_own } else { Ledger::execute_with };
+        let (body, verifier) = (prepared.body(), self.config.verifier.as_ref());
         let BlockResult { header, outcomes, deliveries } =
-            execute(&mut self.ledger, body, body_root, verifier);
+            self.ledger.execute_prepared(prepared, body_root, verifier, !is_own);
         check_replay(&self.cluster, &header, self.certified_before.as_ref())?;
         // The host stores the block for readers before the callers get their replies.
         let block = Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes });

@@ -17,9 +17,8 @@
 
 use std::collections::VecDeque;
 
-use tributary_chain::Body;
-use tributary_ledger::Ledger;
-use tributary_ledger::sealed::{Found, LogId, Read, SealedInfo, SealedPage};
+use tributary_ledger::sealed::{Found, HashedPage, LogId, Read, SealedInfo, SealedPage};
+use tributary_ledger::{Ledger, PreparedBody};
 use tributary_types::{BlockHeight, TimeMs};
 
 use crate::effect::{Effect, Fatality};
@@ -178,6 +177,12 @@ impl Replica {
 
     /// Answers [`SealedJob::Load`]. `loaded` are its pages that belong to no long log.
     pub fn handle_sealed_loaded(&mut self, number: u64, loaded: &[SealedPage]) {
+        let hashed: Vec<_> = loaded.iter().cloned().map(HashedPage::from).collect();
+        self.handle_sealed_hashed(number, &hashed);
+    }
+
+    /// As [`Replica::handle_sealed_loaded`], for a host that has hashed the pages on other threads.
+    pub fn handle_sealed_hashed(&mut self, number: u64, loaded: &[HashedPage]) {
         if self.is_stopped() {
             return;
         }
@@ -189,7 +194,7 @@ impl Replica {
         let found = loading.pages.iter().filter(|page| page.id.log.is_long());
         let count = found.map(|page| self.ledger.found_on_disk(page.id)).count() + loaded.len();
         assert_eq!(count, loading.pages.len(), "the host loads every page");
-        if let Err(error) = loaded.iter().try_for_each(|page| self.ledger.load_sealed(page)) {
+        if let Err(error) = loaded.iter().try_for_each(|page| self.ledger.load_hashed(page)) {
             return self.stop(Fatality::SealedPage(error));
         }
         self.sealed.missing -= count as u64;
@@ -211,12 +216,12 @@ impl Replica {
 
     /// Gives the ledger the records that it needs for the next block. False if they are not read
     /// yet: call it again for the same block once nothing blocks execution.
-    pub(crate) fn supply_sealed(&mut self, body: &Body) -> Result<bool, Fatality> {
+    pub(crate) fn supply_sealed(&mut self, body: &PreparedBody<'_>) -> Result<bool, Fatality> {
         if let Some(Reading { reads, found: Some(found), .. }) = self.sealed.reading.take() {
             let supplied = self.ledger.supply(reads.into_iter().zip(found).collect());
             return supplied.map(|()| true).map_err(Fatality::SealedPage);
         }
-        let reads = self.ledger.reads_for(body);
+        let reads = self.ledger.reads_for_prepared(body);
         if reads.is_empty() {
             return Ok(true);
         }

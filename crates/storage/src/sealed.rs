@@ -24,7 +24,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use tributary_ledger::Page;
-use tributary_ledger::sealed::{Found, LogId, Read, SealedInfo, SealedPage};
+use tributary_ledger::sealed::{Found, HashedPage, LogId, Read, SealedId, SealedInfo, SealedPage};
 use tributary_replica::Retained;
 use tributary_replica::store::StorageFault;
 use tributary_types::ChainId;
@@ -33,6 +33,10 @@ pub use self::files::SlotHeader;
 
 use self::files::SealedFiles;
 use self::index::SealedIndex;
+use crate::fault::io_fault;
+
+/// How far the disk reads ahead of a start.
+const PAGES_AHEAD: u64 = 64;
 
 /// Why sealed pages cannot be read.
 #[derive(Debug)]
@@ -107,6 +111,25 @@ impl SealedPages {
     /// # Errors
     /// [`SealedFault`].
     pub fn page(&self, chain: ChainId, page: &SealedInfo) -> Result<SealedPage, SealedFault> {
+        let found = self.files.page(chain, page).map(HashedPage::into_page);
+        found.map_err(|fault| SealedFault::of_page(page, fault))
+    }
+
+    /// As [`SealedPages::page`], for a caller that reads all pages of a log in order.
+    ///
+    /// # Errors
+    /// [`SealedFault`].
+    pub fn page_in_order(
+        &self,
+        chain: ChainId,
+        page: &SealedInfo,
+    ) -> Result<HashedPage, SealedFault> {
+        let later = SealedId { number: page.id.number.saturating_add(PAGES_AHEAD), ..page.id };
+        let failed = |error| io_fault(format!("read sealed page {}", later.number), &error);
+        self.files
+            .read_ahead(chain, later, page.records)
+            .map_err(failed)
+            .map_err(SealedFault::Storage)?;
         self.files.page(chain, page).map_err(|fault| SealedFault::of_page(page, fault))
     }
 

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 use blake3::IncrementCounter;
 use blake3::hazmat::{ContextKey, HasherExt, hash_derive_key_context};
-use blake3::platform::{Platform, words_from_le_bytes_32};
+use blake3::platform::{Platform, le_bytes_from_words_32, words_from_le_bytes_32};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use zerocopy::{Immutable, IntoBytes};
 
@@ -253,9 +253,10 @@ impl Domain {
     /// Hashes one byte string.
     #[must_use]
     pub fn hash(self, bytes: &[u8]) -> Hash {
-        let mut hasher = blake3::Hasher::new_from_context_key(&CONTEXT_KEYS[self as usize]);
-        hasher.update(bytes);
-        Hash(*hasher.finalize().as_bytes())
+        if bytes.len() > 64 * CHUNK_BLOCKS {
+            return self.hash_parts(&[bytes]);
+        }
+        finish_chunk(&CONTEXT_KEYS[self as usize], CHUNK_START, bytes)
     }
 
     /// Hashes the concatenation of `parts`. Callers must make the boundaries unambiguous, by fixed
@@ -332,11 +333,53 @@ impl Domain {
         by_size!(1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16);
     }
 
+    /// Like [`Domain::hash_each`], for inputs of any size. Only their first 64 bytes are hashed
+    /// together, because BLAKE3 cannot do so with an incomplete block.
+    pub fn hash_slices(self, inputs: &[&[u8]], mut put: impl FnMut(Hash)) {
+        let key = words_from_le_bytes_32(&CONTEXT_KEYS[self as usize]);
+        for inputs in inputs.chunks(LANES) {
+            let (mut lanes, mut states) = ([&[0; 64]; LANES], [[0; 32]; LANES]);
+            for (lane, input) in lanes.iter_mut().zip(inputs) {
+                *lane = input.first_chunk().unwrap_or(lane);
+            }
+            Platform::detect().hash_many(
+                &lanes[..inputs.len()],
+                &key,
+                0,
+                IncrementCounter::No,
+                DERIVE_KEY_MATERIAL,
+                CHUNK_START,
+                0,
+                states.as_flattened_mut(),
+            );
+            for (state, input) in states.iter().zip(inputs) {
+                let goes_on = (65..=64 * CHUNK_BLOCKS).contains(&input.len());
+                put(if goes_on { finish_chunk(state, 0, &input[64..]) } else { self.hash(input) });
+            }
+        }
+    }
+
     /// Hashes the canonical encoding of a value.
     #[must_use]
     pub fn hash_value(self, value: &impl Encode) -> Hash {
         self.hash(&value.to_bytes())
     }
+}
+
+/// Hashes the rest of an input that has one chunk, without the cost of setting up a hasher. `flags`
+/// are those of the next block.
+fn finish_chunk(state: &[u8; 32], mut flags: u8, rest: &[u8]) -> Hash {
+    let (platform, mut state) = (Platform::detect(), words_from_le_bytes_32(state));
+    let (full, last) = rest.split_at(rest.len().saturating_sub(1) / 64 * 64);
+    for block in full.as_chunks().0 {
+        platform.compress_in_place(&mut state, block, 64, 0, DERIVE_KEY_MATERIAL | flags);
+        flags = 0;
+    }
+    let (mut block, length) = ([0; 64], u8::try_from(last.len()).expect("at most one block"));
+    block[..last.len()].copy_from_slice(last);
+    flags |= DERIVE_KEY_MATERIAL | CHUNK_END | ROOT;
+    platform.compress_in_place(&mut state, &block, length, 0, flags);
+    Hash(le_bytes_from_words_32(&state))
 }
 
 /// Most blocks of an input of [`Domain::hash_blocks`]: one chunk of BLAKE3.
@@ -362,8 +405,13 @@ mod tests {
 
     #[test]
     fn hash_matches_the_derive_key_mode_of_blake3() {
-        let ours = Domain::Header.hash(b"payment");
-        assert_eq!(ours.0, blake3::derive_key("tributary 2026 header v1", b"payment"));
+        let bytes: Vec<u8> = (0..251).cycle().take(1_100).collect();
+        let inputs: Vec<_> = (0..=bytes.len()).map(|skipped| &bytes[skipped..]).collect();
+        let theirs = |input: &&[u8]| Hash(blake3::derive_key("tributary 2026 header v1", input));
+        let mut together = Vec::new();
+        Domain::Header.hash_slices(&inputs, |hash| together.push(hash));
+        assert_eq!(together, inputs.iter().map(theirs).collect::<Vec<_>>());
+        assert!(inputs.iter().map(|input| Domain::Header.hash(input)).eq(together));
     }
 
     #[test]

@@ -344,7 +344,7 @@ impl ChainDriver {
             Completion::SnapshotFailed(to) => self.replica.handle_snapshot_failed(to),
             Completion::SnapshotFetched => self.take_fetched_snapshot(),
             Completion::SealedRead(job, found) => self.replica.handle_sealed_read(job, found),
-            Completion::SealedLoaded(job, pages) => self.replica.handle_sealed_loaded(job, &pages),
+            Completion::SealedLoaded(job, pages) => self.replica.handle_sealed_hashed(job, &pages),
             Completion::Signed(message, signature) => {
                 self.replica.handle_signed(message, signature)
             }

@@ -49,7 +49,7 @@ pub enum Completion {
     /// The answers to the reads of sealed pages with this number.
     SealedRead(u64, Vec<sealed::Found>),
     /// The sealed pages of the job with this number are on disk. The ledger has to index these.
-    SealedLoaded(u64, Vec<SealedPage>),
+    SealedLoaded(u64, Vec<sealed::HashedPage>),
     /// All other replicas were asked for a sealed page in vain.
     SealedUnavailable,
     /// A device has signed this message, or has failed to.

@@ -18,10 +18,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
+use futures_util::future::join_all;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tributary_ledger::sealed::{Found, Read, SealedInfo, SealedPage};
+use tributary_ledger::sealed::{Found, HashedPage, Read, SealedInfo, SealedPage};
 use tributary_replica::store::StorageFault;
 use tributary_storage::{SealedFault, SealedPages};
 use tributary_types::ChainId;
@@ -36,7 +37,8 @@ use crate::node::measure::SealedMetrics;
 use crate::node::network::PeerArchive;
 use crate::server::refusals::Refusals;
 
-/// Most threads that read for one block. A disk answers several reads faster than one after another.
+/// Most threads that read for one block, or load pages before the first. A disk answers several reads
+/// faster than one after another.
 const BLOCK_THREADS: usize = 4;
 /// Fewest reads that are worth a thread of their own.
 const THREAD_READS_MIN: usize = 64;
@@ -149,13 +151,31 @@ impl ChainPages {
     }
 
     /// Returns the pages that the ledger has to index.
-    async fn load(&self, pages: Vec<SealedInfo>) -> Result<Vec<SealedPage>, StorageFault> {
+    async fn load(&self, mut pages: Vec<SealedInfo>) -> Result<Vec<HashedPage>, StorageFault> {
+        // Long logs enter their index in order. The others can be read side by side.
+        let short = &pages[..pages.iter().take_while(|page| !page.id.log.is_long()).count()];
+        let parts = short.chunks(short.len().div_ceil(BLOCK_THREADS).max(1)).map(|part| {
+            let (chain, store, part) = (self.chain, self.store.clone(), part.to_vec());
+            blocking(move || {
+                Ok(Vec::from_iter(part.iter().map(|it| store.page_in_order(chain, it))))
+            })
+        });
+        let parts = join_all(parts).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        // A page that failed is read again with the rest, and then repaired or reported.
+        let mut loaded: Vec<_> = parts.into_iter().flatten().map_while(Result::ok).collect();
+        let rest = pages.split_off(loaded.len());
+        if rest.is_empty() {
+            return Ok(loaded);
+        }
         // After a lost disk, the pages that follow a missing one are missing too.
         let following = |rest: &[SealedInfo]| {
             rest.iter().skip(1).take(PAGES_IN_FLIGHT_MAX - 1).copied().collect()
         };
-        let loaded = self.each(pages, SealedPages::load, following, None).await?;
-        Ok(loaded.into_iter().flatten().collect())
+        let load = |store: &SealedPages, chain, page: &SealedInfo| {
+            Ok(store.load(chain, page)?.map(HashedPage::from))
+        };
+        loaded.extend(self.each(rest, load, following, None).await?.into_iter().flatten());
+        Ok(loaded)
     }
 
     /// Does `work` for each item in order, on a blocking thread. If that lacks a page, the page is

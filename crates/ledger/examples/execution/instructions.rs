@@ -8,6 +8,8 @@ use std::hint::black_box;
 
 use tributary_chain::policy::rule::{Conditions, Consequence, Rule, Tested};
 use tributary_chain::{Body, DenseTree};
+use tributary_ledger::InlineVerifier;
+use tributary_ledger::sealed::LogId;
 use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{Amount, Domain, Hash, PaymentKind};
 
@@ -20,13 +22,19 @@ const PAYMENTS: usize = 2_048;
 const LEAVES: u32 = 16_384;
 /// One leaf in this many changes.
 const LEAF_STEP: usize = 8;
+/// Sealed pages on disk before the count begins.
+const RELEASED_PAGES: usize = 16;
+/// Blocks of 1,024 keys that fill two further pages.
+const SEALING_BLOCKS: usize = 8;
 
 /// The cases, by name.
-const CASES: [(&str, fn()); 8] = [
+const CASES: [(&str, fn()); 10] = [
     ("execute", execute),
     ("cleared", cleared),
     ("policies", policies),
     ("keyed", keyed),
+    ("keyed-full", || keyed_full(false)),
+    ("keyed-full-alias", || keyed_full(true)),
     ("state", state),
     ("known-ids", known_ids),
     ("merkle", merkle),
@@ -101,6 +109,36 @@ fn keyed() {
     counted(&mut || {
         assert_committed(&world.run(&body));
     });
+}
+
+/// Such blocks as a busy replica runs them: the table of keys is full, older keys are on disk, pages
+/// are sealed, and a state root follows.
+fn keyed_full(has_alias: bool) {
+    let mut world = World::user_chain(ACCOUNTS, MERCHANTS);
+    let pages = |world: &World| world.ledger.sealed_pages(LogId::Keys).count();
+    while pages(&world) < RELEASED_PAGES {
+        let body = terms::keys(&mut world);
+        world.run(&body);
+    }
+    let idle = world.uniform_payments(0);
+    assert!(world.run(&idle).header.has_state_root());
+    world.ledger.release_sealed(world.ledger.header().height);
+    let mut bodies = [(); SEALING_BLOCKS].map(|()| terms::keys(&mut world));
+    let entries = bodies.iter_mut().flat_map(|body| &mut body.batches[0].terms);
+    for key in entries.filter_map(|entry| entry.terms.key.as_mut()) {
+        key.alias = has_alias.then_some(!key.hash);
+    }
+    let idle = world.uniform_payments(0);
+    counted(&mut || {
+        let ledger = &mut world.ledger;
+        for body in &bodies {
+            let body = ledger.prepare(body);
+            assert!(ledger.reads_for_prepared(&body).is_empty());
+            assert_committed(&ledger.execute_prepared(&body, Hash::ZERO, &InlineVerifier, false));
+        }
+        assert!(world.run(&idle).header.has_state_root());
+    });
+    assert!(pages(&world) > RELEASED_PAGES);
 }
 
 /// The next header with a state root: the changes of such a block are hashed.

@@ -8,13 +8,14 @@
 //! The key comes first, so that a retry is answered even after its id has expired. An id that
 //! outlives the key which answers it is retired, so that the same request cannot pay afterwards.
 
-use tributary_chain::terms::{Purpose, Terms};
+use tributary_chain::terms::Purpose;
 use tributary_types::payment::Payment;
 use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 
 use crate::execute::block::Block;
 use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
+use crate::execute::prepared::PreparedTerms;
 use crate::ledger::{ChainState, Ledger};
 use crate::refusal::{Refusal, ensure};
 use crate::resharding::Item;
@@ -33,25 +34,18 @@ impl Ledger {
     }
 
     /// Answers a known idempotency key with its first outcome, or else executes the payment.
-    /// `is_proved` tells whether the proof in a refund's terms holds.
     #[inline(never)]
     pub(super) fn run_payment_with_terms(
         &mut self,
         block: &mut Block,
         context: &PaymentContext<'_>,
-        terms: &Terms,
-        is_proved: bool,
+        &PreparedTerms { terms, tags, content, is_proved, .. }: &PreparedTerms<'_>,
     ) -> Result<Receipt, Refusal> {
         ensure(self.core.supports_terms(terms), OutcomeCode::Malformed)?;
-        let (payment, content) = (context.payment, terms.content(context.record));
+        let (payment, fingerprint) = (context.payment, Fingerprint::of_blake3(*content));
         let (debit, credit) = terms.parties(payment);
-        let key = terms.key.map(|key| {
-            let scope = KeyScope::of(context, terms, key.hash);
-            self.core.key_to_keep(&scope, key, content, context, block)
-        });
-        let fingerprint = Fingerprint::of_blake3(content);
         let item = Item {
-            has_new_key: key.is_some(),
+            has_new_key: terms.key.is_some(),
             further_legs: terms.further_legs(),
             ..Item::payment(
                 &Payment { debit, credit, ..*payment },
@@ -59,12 +53,18 @@ impl Ledger {
                 context.institution,
             )
         };
-        if let Some(key) = &key {
+        let mut key = None;
+        if let Some(given) = terms.key {
             // Keys migrate with their slot. Once any slot has moved, check that this one is here.
             if self.core.shape.has_moves() {
                 self.core.check_slot(item.account)?;
             }
-            if let Some((first, content)) = self.core.first_use(key, terms, context, block.time) {
+            let [tag, alias] = *tags;
+            let tag = tag
+                .unwrap_or_else(|| self.core.late_tag(&KeyScope::of(context, terms, given.hash)));
+            let own = key.insert(self.core.key_to_keep(tag, given, *content, context, block));
+            let first = self.core.first_use(own, (tag, alias), terms, context, block.time);
+            if let Some((first, content)) = first {
                 self.core.retire_id_if_it_outlives_key(first.until, &item, block)?;
                 return first.answer_to(content);
             }
@@ -90,12 +90,8 @@ impl Ledger {
             let is_for_other_chain = !receipt.code.is_committed()
                 && this.core.rules.version.has_sealed_pages
                 && this.core.check_slot(item.account).is_err();
-            this.core.terms.remember(
-                payment.id,
-                key.filter(|_| !is_for_other_chain),
-                terms,
-                &receipt,
-            );
+            let key = key.filter(|_| !is_for_other_chain);
+            this.core.terms.remember(payment.id, key, terms, &receipt);
             Ok(receipt)
         };
         let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);

@@ -4,7 +4,8 @@
 use tributary_chain::Body;
 use tributary_types::{AccountId, BlockHeight, TimeMs};
 
-use super::{Found, Log, LogId, Read, SealedError, SealedId, SealedInfo, SealedPage};
+use super::{Found, HashedPage, Log, LogId, Read, SealedError, SealedId, SealedInfo, SealedPage};
+use crate::execute::prepared::PreparedBody;
 use crate::ledger::Ledger;
 use crate::state::Core;
 use crate::terms::{KeptKey, RefundedPayment};
@@ -17,9 +18,20 @@ impl Ledger {
     /// If the ledger [has missing pages](Ledger::has_missing_sealed).
     #[must_use]
     pub fn reads_for(&self, body: &Body) -> Vec<Read> {
+        if !self.core.terms.sealed.logs.iter().any(Log::is_on_disk) {
+            return Vec::new();
+        }
+        self.reads_for_prepared(&self.prepare(body))
+    }
+
+    /// As [`Ledger::reads_for`].
+    #[must_use]
+    pub fn reads_for_prepared(&self, PreparedBody { body, tags }: &PreparedBody<'_>) -> Vec<Read> {
         let (core, mut reads) = (&self.core, Vec::new());
         if core.terms.sealed.logs.iter().any(Log::is_on_disk) {
-            body.batches.iter().for_each(|batch| core.add_reads_of(batch, &mut reads));
+            for (batch, tags) in body.batches.iter().zip(tags) {
+                core.add_reads_of(batch, tags, &mut reads);
+            }
             let copied = core.pages_to_copy().reads.into_iter();
             reads.extend(copied.filter(|read| core.terms.sealed.resident(read).is_none()));
         }
@@ -102,10 +114,22 @@ impl Ledger {
     /// # Errors
     /// [`SealedError`] if the state has no such page. Then nothing is changed.
     pub fn load_sealed(&mut self, page: &SealedPage) -> Result<(), SealedError> {
+        self.load_hashed(&page.clone().into())
+    }
+
+    /// As [`Ledger::load_sealed`].
+    ///
+    /// # Errors
+    /// [`SealedError`].
+    pub fn load_hashed(
+        &mut self,
+        HashedPage { page, info }: &HashedPage,
+    ) -> Result<(), SealedError> {
         let log = self.core.terms.sealed.log_mut(page.id.log);
-        log.check(page)?;
+        log.check(info)?;
         if log.missing.remove(&page.id.number) && !log.id.is_long() {
             log.add_to_index(page);
+            log.index.reserve(log.records());
         }
         Ok(())
     }
@@ -180,11 +204,11 @@ impl Core {
 }
 
 impl Log {
-    pub(super) fn check(&self, page: &SealedPage) -> Result<(), SealedError> {
+    pub(super) fn check(&self, page: &SealedInfo) -> Result<(), SealedError> {
         if !self.pages.contains_key(&page.id.number) {
             return Err(SealedError::Unknown(page.id));
         }
-        let holds = self.info(page.id.number).holds(&page.records);
+        let holds = self.info(page.id.number).hash == page.hash;
         if holds { Ok(()) } else { Err(SealedError::Damaged(page.id)) }
     }
 }

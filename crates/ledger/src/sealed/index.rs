@@ -8,6 +8,7 @@
 //! leaves it three fifths full. So a key takes at most 13.4 bytes while their number is steady.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use prefetch_index::prefetch_index;
 
@@ -23,7 +24,13 @@ const _: () = assert!(SEALED_PAGES_MAX < HANDLE_MAX as usize);
 /// Tables begin with different sizes from this on, so they do not all grow at the same time.
 const SLOTS_MIN: usize = 24;
 /// The slots of this many further entries are prefetched.
-const ENTRIES_AHEAD: usize = 8;
+const ENTRIES_AHEAD: usize = 24;
+/// Slots in a line of a CPU's cache.
+const LINE_SLOTS: usize = 8;
+/// Tables that one call of [`PageIndex::reserve`] enlarges. All at once would stop the chain.
+const RESERVED_TABLES: usize = 8;
+/// Slots for a hundred reserved keys. Tables differ in this as if they had grown.
+const RESERVED_PERCENT: Range<usize> = 128..162;
 
 #[derive(Debug, Clone)]
 pub(super) struct PageIndex {
@@ -37,6 +44,8 @@ pub(super) struct PageIndex {
     /// One bit for each handle in `pages`.
     live: Vec<u64>,
     last_handle: u32,
+    /// The table that [`PageIndex::reserve`] took last.
+    last_reserved: usize,
 }
 
 /// Open addressing with linear probing.
@@ -49,7 +58,7 @@ struct Table {
 impl PageIndex {
     pub(super) fn new(key: IndexKey) -> Self {
         let (tables, handles, pages, live) = Default::default();
-        Self { key, tables, handles, pages, live, last_handle: 0 }
+        Self { key, tables, handles, pages, live, last_handle: 0, last_reserved: 0 }
     }
 
     /// The page must not be in the index.
@@ -59,8 +68,7 @@ impl PageIndex {
         let places: Vec<_> = keys.map(|key| self.place(key)).collect();
         for (at, &(number, hash)) in places.iter().enumerate() {
             if let Some(&(number, hash)) = places.get(at + ENTRIES_AHEAD) {
-                let table = &self.tables[number];
-                prefetch_index(&table.slots, table.home(hash));
+                self.tables[number].prefetch(hash);
             }
             let table = &mut self.tables[number];
             if table.len * 5 >= table.slots.len() * 4 {
@@ -68,6 +76,25 @@ impl PageIndex {
             }
             table.insert(hash | u64::from(handle));
         }
+    }
+
+    /// Gives the next few tables their share of room for this many keys in all. If it is called for
+    /// each page of a restart, hardly any key is inserted twice.
+    pub(super) fn reserve(&mut self, keys: u64) {
+        let share = usize::try_from(keys >> TABLE_BITS).unwrap_or_default();
+        for _ in 0..RESERVED_TABLES.min(self.tables.len()) {
+            self.last_reserved = (self.last_reserved + 1) % self.tables.len();
+            let table = &mut self.tables[self.last_reserved];
+            let percent = RESERVED_PERCENT.start + self.last_reserved % RESERVED_PERCENT.len();
+            if share > SLOTS_MIN && table.slots.len() < share {
+                table.rebuild(&self.live, share * percent / 100);
+            }
+        }
+    }
+
+    pub(super) fn prefetch(&self, key: RecordKey) {
+        let (number, hash) = self.place(key);
+        self.tables.get(number).inspect(|table| table.prefetch(hash));
     }
 
     pub(super) fn remove(&mut self, page: u64) {
@@ -82,7 +109,9 @@ impl PageIndex {
     /// Every indexed page that has the key, and rarely others. A page can come more than once.
     pub(super) fn candidates(&self, key: RecordKey) -> impl Iterator<Item = u64> {
         let (number, hash) = self.place(key);
-        let entries = self.tables.get(number).into_iter().flat_map(move |it| it.entries_from(hash));
+        let entries = self.tables.get(number).map(|it| it.slots.split_at(it.home(hash)));
+        let (before, from) = entries.unwrap_or_default();
+        let entries = from.iter().chain(before).copied().take_while(|entry| *entry != 0);
         let matching = entries.filter(move |entry| (entry ^ hash) >> HANDLE_BITS == 0);
         matching.filter_map(|entry| self.pages.get(&handle_of(entry)).copied())
     }
@@ -119,10 +148,11 @@ impl Table {
         ((hash * self.slots.len() as u128) >> (64 - HANDLE_BITS)) as usize
     }
 
-    /// The entries from the home of this one to the next empty slot.
-    fn entries_from(&self, entry: u64) -> impl Iterator<Item = u64> {
-        let (before, from) = self.slots.split_at(self.home(entry));
-        from.iter().chain(before).copied().take_while(|entry| *entry != 0)
+    /// A search often goes on into the next line.
+    fn prefetch(&self, entry: u64) {
+        let home = self.home(entry);
+        prefetch_index(&self.slots, home);
+        prefetch_index(&self.slots, home + LINE_SLOTS);
     }
 
     /// There must be an empty slot.
@@ -174,6 +204,19 @@ mod tests {
             let expected = Vec::from_iter((2 * kept..3 * kept).contains(&page).then_some(page));
             assert!(keys(page, 4_096).all(|key| index.candidates(key).eq(expected.clone())));
         }
+    }
+
+    #[test]
+    fn a_reserved_index_hardly_grows_and_takes_at_most_12_bytes_for_a_key() {
+        let (mut index, pages, mut reserved) = (PageIndex::new(IndexKey::FIXED), 1_024, 0);
+        for page in 0..pages {
+            index.insert(page, keys(page, 1_024));
+            index.reserve(pages * 1_024);
+            reserved = if page == pages / 2 { index.bytes() } else { reserved };
+        }
+        assert!(index.bytes() < reserved + reserved / 25, "{} after {reserved}", index.bytes());
+        assert!(index.bytes() as u64 <= 12 * pages * 1_024, "{}", index.bytes());
+        assert!((0..pages).all(|page| keys(page, 20).all(|key| index.candidates(key).eq([page]))));
     }
 
     #[test]

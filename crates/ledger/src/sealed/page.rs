@@ -160,6 +160,31 @@ impl SealedPage {
     }
 }
 
+/// A page with the hash of its records. So the thread that reads it can hash it for the ledger.
+#[derive(Debug, Clone)]
+pub struct HashedPage {
+    pub(super) page: SealedPage,
+    pub(super) info: SealedInfo,
+}
+
+impl From<SealedPage> for HashedPage {
+    fn from(page: SealedPage) -> Self {
+        Self { info: page.info(), page }
+    }
+}
+
+impl HashedPage {
+    #[must_use]
+    pub const fn hash(&self) -> Hash {
+        self.info.hash
+    }
+
+    #[must_use]
+    pub fn into_page(self) -> SealedPage {
+        self.page
+    }
+}
+
 /// What a host gave to the ledger is not what the state says.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SealedError {

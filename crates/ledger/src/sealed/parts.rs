@@ -111,7 +111,7 @@ impl Part for Records<'_> {
             let page = SealedPage::of_bytes(log.id, &bytes);
             let page = page.filter(|page| page.id.page_key().number == number);
             let page = page.ok_or((number, "it has another number".to_owned()))?;
-            log.check(&page).map_err(|error| (number, error.to_string()))?;
+            log.check(&page.info()).map_err(|error| (number, error.to_string()))?;
             log.missing.remove(&page.id.number);
             log.keep(Resident { page, bytes, height: BlockHeight::new(u64::MAX) });
         }
@@ -131,7 +131,7 @@ impl Part for Records<'_> {
             let is_found = |record| {
                 self.0.index.candidates(page.id.log.key_of(record)).any(|it| it == page.id.number)
             };
-            self.0.check(page).is_ok() && page.each_record().all(is_found)
+            self.0.check(&page.info()).is_ok() && page.each_record().all(is_found)
         })
     }
 }

@@ -166,6 +166,16 @@ impl Sealed {
 }
 
 impl Log {
+    pub(crate) fn prefetch(&self, key: RecordKey) {
+        self.index.prefetch(key);
+    }
+
+    /// False only if no page has this key.
+    pub(crate) fn may_have(&self, key: RecordKey) -> bool {
+        let has_unindexed = !self.missing.is_empty() || self.id.is_long() && self.is_on_disk();
+        has_unindexed || self.index.candidates(key).next().is_some()
+    }
+
     /// Adds what the host must read to find this key.
     pub(crate) fn add_reads(&self, key: RecordKey, reads: &mut Vec<Read>) {
         assert!(self.missing.is_empty(), "the host has not shown all sealed pages of the state");

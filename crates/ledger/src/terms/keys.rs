@@ -8,11 +8,13 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 use tributary_chain::terms::{CallerKey, Terms};
 use tributary_routing::routing_account;
+use tributary_types::codec::Encode;
 use tributary_types::{
     AccountClass, AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
     Receipt, Slot, SlotRange, TimeMs, canonical,
 };
 
+use super::tags::Tag;
 use crate::collections::expiring::Entry;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
@@ -77,6 +79,10 @@ impl Entry for KeptKey {
         self.institution
     }
 
+    fn slot_rank(tag: u128) -> u32 {
+        (tag >> 112) as u32
+    }
+
     fn is_long(&self) -> bool {
         self.until > self.id.time().plus_ms(SHORT_KEY_MS_MAX)
     }
@@ -115,13 +121,20 @@ impl KeyScope {
 
     /// The slot, then 112 bits of a hash. So the keys of a slot can be found.
     fn tag(&self, has_shape: bool) -> u128 {
+        self.tag_with(has_shape, &mut Vec::new())
+    }
+
+    pub(super) fn tag_with(&self, has_shape: bool, scratch: &mut Vec<u8>) -> u128 {
         let by_issuer = !has_shape && self.debit.class() == AccountClass::Issuer;
         let routing = if by_issuer { self.debit } else { self.routing_account() };
         let scope = ((self.institution, self.hash), (self.debit, routing));
+        scratch.clear();
+        scratch.reserve(size_of_val(&scope));
+        scope.encode(scratch);
         // Without this mark an issuer's key for a merchant would pass for one from before version 7,
         // and so answer for the same key with every user.
         let mark = u128::from(has_shape && routing.class() == AccountClass::Issuer);
-        let hash = Domain::KeyTag.hash_value(&scope).short() >> 16;
+        let hash = Domain::KeyTag.hash(scratch).short() >> 16;
         u128::from(routing.slot_field()) << 112 | (hash ^ mark)
     }
 }
@@ -205,7 +218,7 @@ impl Core {
     }
 
     /// Skips logs without keys of this institution, to avoid a disk read.
-    fn logs_with_keys(&self, institution: InstitutionId) -> impl Iterator<Item = LogId> {
+    pub(super) fn logs_with_keys(&self, institution: InstitutionId) -> impl Iterator<Item = LogId> {
         let has_keys = move |id: &LogId| self.terms.sealed.log(*id).count(institution) > 0;
         [LogId::Keys, LogId::References].into_iter().filter(has_keys)
     }
@@ -225,19 +238,18 @@ impl Core {
     pub(crate) fn first_use(
         &self,
         own: &KeptKey,
+        (tag, alias_tag): (Tag, Option<Tag>),
         terms: &Terms,
         context: &PaymentContext<'_>,
         time: TimeMs,
     ) -> Option<(KeptKey, u128)> {
-        if let Some(first) = self.find_key(own.tag, own.institution, time) {
+        if let Some(first) = self.find_tag(tag, own.institution, time) {
             return Some((first, own.content));
         }
         let alias = terms.key?.alias?;
-        let first = self.find_key(
-            self.tag_of(&KeyScope::of(context, terms, alias)),
-            own.institution,
-            time,
-        )?;
+        let alias_tag =
+            alias_tag.unwrap_or_else(|| self.late_tag(&KeyScope::of(context, terms, alias)));
+        let first = self.find_tag(alias_tag, own.institution, time)?;
         Some((first, terms.content_under(Some(alias), context.record).short()))
     }
 
@@ -273,7 +285,7 @@ impl Core {
     /// The entry for a payment's key, if the payment commits. It outlives the payment's id.
     pub(crate) fn key_to_keep(
         &self,
-        scope: &KeyScope,
+        tag: Tag,
         key: CallerKey,
         content: Hash,
         context: &PaymentContext<'_>,
@@ -283,7 +295,7 @@ impl Core {
         let parameters = &self.rules.parameters;
         let window_ms = parameters.id_window_back_ms + parameters.id_window_ahead_ms;
         KeptKey {
-            tag: self.tag_of(scope),
+            tag: tag.value,
             content: content.short(),
             institution,
             id: payment.id,

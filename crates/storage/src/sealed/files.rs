@@ -15,13 +15,15 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
+use std::num::NonZeroU64;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{Advice, fadvise};
 use tributary_files::{create_directory, sync_directory};
 use tributary_ledger::sealed::{
-    LogId, PAGE_RECORDS_MAX, RecordKey, SealedId, SealedInfo, SealedPage,
+    HashedPage, LogId, PAGE_RECORDS_MAX, RecordKey, SealedId, SealedInfo, SealedPage,
 };
 use tributary_replica::Retained;
 use tributary_replica::store::StorageFault;
@@ -118,13 +120,24 @@ impl SealedFiles {
         &self,
         chain: ChainId,
         page: &SealedInfo,
-    ) -> Result<SealedPage, StorageFault> {
+    ) -> Result<HashedPage, StorageFault> {
         let slot = Slot::open(self.path(chain, page.id), chain, page)?;
         let records = slot.runs(0, slot.fences.len())?;
-        if !page.holds(&records) {
+        let found = HashedPage::from(SealedPage { id: page.id, records: records.into() });
+        if found.hash() != page.hash {
             return Err(slot.damaged("the page's hash does not match"));
         }
-        Ok(SealedPage { id: page.id, records: records.into() })
+        Ok(found)
+    }
+
+    /// Asks the kernel to read the beginning of a slot, if its file exists.
+    pub(super) fn read_ahead(&self, chain: ChainId, id: SealedId, records: u32) -> io::Result<()> {
+        let file = match File::open(self.path(chain, id)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+            file => file?,
+        };
+        let bytes = HEADER_BYTES + records as usize * id.log.record_bytes();
+        Ok(fadvise(&file, slot_offset(id), NonZeroU64::new(bytes as u64), Advice::WillNeed)?)
     }
 
     /// The records of a page that have one of these keys.

@@ -77,7 +77,11 @@ impl Bucket {
     /// not fit.
     pub(super) fn push(&mut self, entry: &Entry) -> Option<()> {
         let (id, row) = (self.entries.pack_id(entry.id)?, self.next_row());
-        let Some(old) = self.row_of(id) else { return self.push_new(entry, None) };
+        let old = match self.index.search(self.hash(id), |row| self.entries.id(row as usize) == id)
+        {
+            Ok(old) => old,
+            Err(vacancy) => return self.push_new(entry, Some(vacancy)),
+        };
         self.entries.push(id, entry)?;
         let (entries, key) = (&self.entries, self.index.key());
         let hash_of = |row| key.hash(entries.id(row as usize).bits());

@@ -9,6 +9,7 @@ use super::bucket::Bucket;
 use super::entry::Entry;
 use super::packed::{CHUNK_ENTRIES, FullChunk, SPAN_MS_MAX};
 use super::{BUCKETS, IdWindow};
+use crate::collections::table::SLOTS_AHEAD;
 use crate::limits::ID_WINDOW_MS_MAX;
 use crate::state::page::PageBytes;
 use crate::state::parts::{InvalidPage, Pages, Part};
@@ -63,8 +64,11 @@ impl Part for IdWindow {
     }
 
     fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
-        for (number, bytes) in pages {
-            self.restore_page(number, &bytes).map_err(|reason| (number, reason))?;
+        for pages in pages.chunk_by(|(a, _), (b, _)| a >> PAGE_BITS == b >> PAGE_BITS) {
+            let ids = pages.iter().map(|(_, bytes)| bytes.len() / Entry::BYTES_MIN).sum();
+            for (number, bytes) in pages {
+                self.restore_page(*number, bytes, ids).map_err(|reason| (*number, reason))?;
+            }
         }
         self.buckets.values_mut().for_each(Bucket::restored);
         self.stale = true;
@@ -85,8 +89,8 @@ impl IdWindow {
         Some((*number, (page & ((1 << PAGE_BITS) - 1)) as usize))
     }
 
-    /// Adds the entries of a page. The pages of a bucket must come in order.
-    fn restore_page(&mut self, page: u32, bytes: &[u8]) -> Result<(), String> {
+    /// Adds the entries of a page. The pages of a bucket must come in order, and have `ids` in all.
+    fn restore_page(&mut self, page: u32, bytes: &[u8], ids: usize) -> Result<(), String> {
         let mut reader = Reader::new(bytes);
         let decoded = u64::decode(&mut reader).and_then(|number| {
             let entries: Vec<Entry> = decode_list(&mut reader, "ids", PAGE_ENTRIES)?;
@@ -95,14 +99,17 @@ impl IdWindow {
         let (number, entries) = decoded.map_err(|error| error.to_string())?;
         reader.finish().map_err(|error| error.to_string())?;
         let begin = self.begin_of(number);
-        let new = || Bucket::new(begin, entries.len(), self.index_key);
+        let new = || Bucket::new(begin, ids + ids / 8, self.index_key);
         let bucket = self.buckets.entry(number).or_insert_with(new);
         if page_number(number, page_of(bucket.entries.len())) != page
             || !bucket.entries.len().is_multiple_of(PAGE_ENTRIES)
         {
             return Err(format!("the page is not the next one of bucket {number}"));
         }
-        let pushed = entries.iter().try_for_each(|entry| bucket.push(entry));
+        let pushed = entries.iter().enumerate().try_for_each(|(at, entry)| {
+            entries.get(at + SLOTS_AHEAD).inspect(|later| bucket.prefetch(later.id));
+            bucket.push(entry)
+        });
         pushed.ok_or_else(|| {
             format!("an id does not fit the time span or block order of bucket {number}")
         })

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tributary_ledger::sealed::{Found, LogId, SealedError, SealedPage};
-use tributary_ledger::{IndexKey, KeyScope, Ledger, RestoreError};
+use tributary_ledger::{IndexKey, InlineVerifier, KeyScope, Ledger, RestoreError};
 use tributary_types::{Domain, Encode as _, TimeMs};
 
 use super::*;
@@ -245,6 +245,27 @@ fn wrong_answers_and_pages_are_refused() {
     assert!(ledger.missing_sealed().eq([page.info()]));
     ledger.load_sealed(&page).unwrap();
     assert!(!ledger.has_missing_sealed());
+}
+
+#[test]
+fn a_key_that_is_sealed_after_its_body_was_prepared_does_not_pay_again() {
+    for (log, keep_ms) in [(LogId::Keys, HOUR_MS), (LogId::References, 100 * DAY_MS)] {
+        let mut scene = Scene::with_small_pages();
+        scene.upgrade_to(8);
+        let again = |number| (scene.payment(1), kept_for(&format!("k{number}"), keep_ms));
+        let items: Vec<_> = (0..50).map(again).collect();
+        let body = tributary_chain::Body {
+            batches: vec![scene.batch(BANK, &items)],
+            ..Default::default()
+        };
+        let prepared = scene.world.ledger(ONE).prepare(&body);
+        scene.pay_keys("k", 50, keep_ms);
+        assert!(scene.sealed(log) > 0);
+        let (mut ledger, root) = (scene.world.ledger(ONE).clone(), Domain::Body.hash_value(&body));
+        let receipts =
+            ledger.execute_prepared(&prepared, root, &InlineVerifier, true).outcomes.receipts;
+        assert!(receipts.iter().map(|it| (it.code, it.replay)).eq([(Committed, true); 50]));
+    }
 }
 
 /// A lying leader chooses which sealed pages its snapshot has.
