@@ -62,7 +62,7 @@ impl<E: Entry> ByKey<E> {
         prefetch_index(std::slice::from_ref(further), 0);
         prefetch_index(std::slice::from_ref(&first.numbers), 0);
         for at in (0..BUCKET_ROWS_MAX).step_by(LINE_FINGERPRINTS) {
-            prefetch_index(&first.fingerprints, at);
+            prefetch_index(first.fingerprints.as_slice(), at);
         }
     }
 
