@@ -6,7 +6,21 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use xtask::command;
 
+use super::load::Workbench;
 use super::steps::median;
+
+pub fn missing(bench: &Workbench) -> Option<String> {
+    bench.baseline.is_none().then(|| "--baseline names no program".to_owned())
+}
+
+/// Sets a row to the [`ratio`] of these turns.
+pub fn set_ratio(bench: &mut Workbench, row: &'static str, turns: &[(f64, f64)], unit: &str) {
+    if turns.is_empty() {
+        return bench.figures.skip(&[row], "it needs --baseline");
+    }
+    let (ratio, note) = ratio(turns, unit);
+    bench.figures.set(row, ratio, note);
+}
 
 /// The absolute path of `--baseline`. Fails if the program does not run.
 pub fn checked(program: &Path) -> Result<PathBuf> {
@@ -18,7 +32,7 @@ pub fn checked(program: &Path) -> Result<PathBuf> {
 
 /// The median of the turns' ratios, and a note with their figures. A turn has this build's figure
 /// first.
-pub fn ratio(turns: &[(f64, f64)], unit: &str) -> (f64, String) {
+fn ratio(turns: &[(f64, f64)], unit: &str) -> (f64, String) {
     let notes: Vec<_> =
         turns.iter().map(|(own, other)| format!("{own:.0} beside {other:.0}{unit}")).collect();
     (median(turns.iter().map(|(own, other)| own / other).collect()), notes.join("; "))

@@ -3,7 +3,7 @@
 //! Both send payments with ids, which the router signs. `wrk` names accounts, as a shop does.
 //! Single payments by HTTP are also sent with idempotency keys.
 
-mod h2load;
+pub mod h2load;
 pub mod index;
 pub mod keyed;
 mod new_bodies;
@@ -19,15 +19,13 @@ use serde_json::Value;
 use xtask::command;
 
 use super::cluster::CANONICAL;
-use super::load::{Load, Prepared, Signed, Workbench};
+use super::load::{Load, LoadResult, Prepared, Signed, Workbench};
 use super::steps::median;
 
 const TURNS: usize = 3;
 const TURN_SECONDS: u64 = 4;
 const ACCOUNTS: usize = 100_000;
-/// The gateway looks up each name once. These loads come first, and are not counted.
-const WARM_UP_SECONDS: u64 = 4;
-const WARM_UPS_MAX: usize = 10;
+const WARM_UP_BATCH: usize = 2_000;
 
 /// Unlike HTTP/1.1, the SDK can send many requests at once on one connection, as in row 4.
 const FEW_CONNECTIONS: usize = 2;
@@ -43,6 +41,8 @@ const IDS: &str = "ids";
 const KEYS: &str = "keys";
 /// Ids, and a long reference for each payment.
 const REFERENCES: &str = "references";
+/// A key, an order reference and metadata for each single payment.
+const TEXTS: &str = "texts";
 
 struct Gateway {
     process: Child,
@@ -50,10 +50,27 @@ struct Gateway {
     key: String,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Turn {
     rate: f64,
     p50_ms: f64,
+    p99_ms: f64,
+    max_ms: f64,
+    /// Payments that were refused or got no answer.
+    failed: f64,
+    /// The lags are zero unless they were measured.
+    settlement_ms: f64,
+    index_ms: f64,
+}
+
+impl Turn {
+    fn of(load: &LoadResult) -> Self {
+        let [p50_ms, p99_ms, max_ms] =
+            ["p50", "p99", "max"].map(|it| load.number(&format!("/due_latency_ms/{it}")));
+        let failed = load.number("/payments/refused") + load.number("/payments/unanswered");
+        let settlement_ms = load.number("/settlement_ms/p99");
+        Self { rate: load.rate(), p50_ms, p99_ms, max_ms, failed, settlement_ms, index_ms: 0.0 }
+    }
 }
 
 pub fn without_wrk(_: &Workbench) -> Option<String> {
@@ -70,7 +87,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let warm_up = load(bench, BATCHES, FEW_CONNECTIONS, "http: first load");
     bench.run_load(&mut prepared, &warm_up)?;
     let gateway = Gateway::start(&prepared)?;
-    gateway.learn_names(&prepared, &warm_up)?;
+    gateway.learn_names(&warm_up)?;
     for (key, work) in [("http.batch", BATCHES), ("http.single", SINGLES), ("http.idle", IDLE)] {
         let (mut own, mut shared, mut keyed) = (Vec::new(), Vec::new(), Vec::new());
         for turn in 1..=TURNS {
@@ -96,8 +113,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
 }
 
 fn sdk_turn(bench: &mut Workbench, prepared: &mut Prepared, load: &Load) -> Result<Turn> {
-    let measured = bench.run_load(prepared, load)?;
-    Ok(Turn { rate: measured.rate(), p50_ms: measured.number("/latency_ms/p50") })
+    Ok(Turn::of(&bench.run_load(prepared, load)?))
 }
 
 fn compared(work: Work, http: Turn, other: Turn) -> (f64, String) {
@@ -138,19 +154,35 @@ impl Gateway {
         Ok(gateway)
     }
 
-    fn learn_names(&self, prepared: &Prepared, load: &Load) -> Result<()> {
-        let load = Load { seconds: WARM_UP_SECONDS, ..load.clone() };
-        for _ in 0..WARM_UPS_MAX {
-            let rate = self.load(prepared, &load, BATCHES, IDS)?.rate;
-            if rate * WARM_UP_SECONDS as f64 >= ACCOUNTS as f64 {
-                break;
-            }
+    fn ask(&self, path: &str, body: Option<String>) -> Result<Vec<u8>> {
+        let agent: ureq::Agent = ureq::Agent::config_builder().proxy(None).build().into();
+        let request = ureq::http::Request::builder()
+            .method(if body.is_some() { "POST" } else { "GET" })
+            .uri(format!("{}{path}", self.url))
+            .header("authorization", format!("Bearer {}", self.key))
+            .header("content-type", "application/json")
+            .body(body.unwrap_or_default())?;
+        Ok(agent.run(request)?.body_mut().read_to_vec()?)
+    }
+
+    /// Pays once from each account, because the gateway looks up each name once.
+    fn learn_names(&self, load: &Load) -> Result<()> {
+        let bodies = new_bodies::Bodies::new(load.accounts, load.merchants, WARM_UP_BATCH);
+        for _ in 0..load.accounts.div_ceil(WARM_UP_BATCH) {
+            self.ask("/v1/payments", Some(bodies.make()))?;
         }
         Ok(())
     }
 
+    /// Fails if a payment does.
+    fn load(&self, prepared: &Prepared, load: &Load, work: Work, by: &str) -> Result<Turn> {
+        let turn = self.wrk(prepared, load, work, by)?;
+        ensure!(turn.failed == 0.0, "{} payments failed", turn.failed);
+        Ok(turn)
+    }
+
     /// Fails unless the books show at least the payments that `wrk` got replies for.
-    fn load(
+    fn wrk(
         &self,
         prepared: &Prepared,
         load: &Load,
@@ -169,11 +201,11 @@ impl Gateway {
         )?;
         let result: Value = serde_json::from_str(output.trim().lines().last().unwrap_or_default())?;
         let number = |name| result[name].as_f64().unwrap_or(f64::NAN);
-        ensure!(number("errors") == 0.0, "requests failed:\n{output}");
-        let (answered, paid) =
-            (number("requests") * size as f64, before - money_of_users(prepared)?);
+        let (answered, paid) = (number("paid"), before - money_of_users(prepared)?);
         ensure!(paid >= answered, "{answered} payments were answered, but {paid} were paid");
-        Ok(Turn { rate: answered / number("seconds"), p50_ms: number("p50_ms") })
+        let [p50_ms, p99_ms, max_ms, failed] = ["p50_ms", "p99_ms", "max_ms", "failed"].map(number);
+        let rate = answered / number("seconds");
+        Ok(Turn { rate, p50_ms, p99_ms, max_ms, failed, ..Turn::default() })
     }
 }
 

@@ -30,7 +30,7 @@ const HAND_OVER_POLL: Duration = Duration::from_millis(250);
 #[derive(Debug, Clone, Copy, Default, Args)]
 #[command(next_help_heading = "Sizes of the rows keys, accounts, lost, index and level")]
 pub struct Sizes {
-    /// Keys that the chain keeps in row keys
+    /// Keys that the chain keeps in rows keys and restart
     #[arg(long, default_value_t = 100_000_000, value_name = "COUNT")]
     #[arg(value_parser = value_parser!(u64).range(1..))]
     kept_keys: u64,

@@ -89,6 +89,8 @@ pub struct Load {
 /// The signer of the payments: the value of `loadtest --signed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signed {
+    /// The load test chooses, as it does by default.
+    Auto,
     /// The front-end signs each of its batches.
     FrontEnd,
     /// The router signs the batches, which it joins from several front-ends.
@@ -100,6 +102,7 @@ pub enum Signed {
 impl Signed {
     const fn name(self) -> &'static str {
         match self {
+            Self::Auto => "auto",
             Self::FrontEnd => "front-end",
             Self::Router => "institution",
             Self::Owner => "owner",
@@ -134,11 +137,6 @@ impl Workbench {
     /// Starts a new cluster.
     pub fn new_cluster(&self, shape: Shape) -> Result<Prepared> {
         self.cluster_of(&self.programs.join("tributary"), shape)
-    }
-
-    /// Starts a new cluster of the earlier release, if `--baseline` names one.
-    pub fn baseline_cluster(&self, shape: Shape) -> Result<Option<Prepared>> {
-        self.baseline.as_ref().map(|program| self.cluster_of(program, shape)).transpose()
     }
 
     /// Starts a new cluster with this `tributary`. Its loads come from this build's `loadtest`.

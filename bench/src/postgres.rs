@@ -1,12 +1,14 @@
 //! PostgreSQL on this machine, as a yardstick. A payment is a row and a double entry. The server
-//! syncs to disk, has no replica, and has a cache that holds all accounts.
+//! syncs to disk, and has a cache that holds all accounts. Only [`Replicated`] has standbys.
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tributary_testnet::Postgres;
 
+use super::cluster::wait_until;
 use super::load::Scale;
 use xtask::command;
 
@@ -14,6 +16,7 @@ const HOT_ROW_CLIENTS: usize = 16;
 /// This and the next as in row 1.
 const BATCH_CLIENTS: usize = 4;
 const BATCH_PAYMENTS: u32 = 8_192;
+const STANDBY_POLL: Duration = Duration::from_millis(50);
 
 /// Payments per second.
 pub struct Rates {
@@ -29,6 +32,47 @@ pub fn measure(parent: &Path, scale: Scale) -> Result<Rates> {
     Server(Postgres::create(parent, &["--shared_buffers=1GB"])?).pay(scale)
 }
 
+/// A primary with one synchronous and one further standby. A keyed payment is one stored function.
+pub struct Replicated {
+    primary: Server,
+    _standbys: [Postgres; 2],
+    payers: String,
+}
+
+impl Replicated {
+    pub fn start(parent: &Path, accounts: usize, merchants: usize) -> Result<Self> {
+        let primary = Server(Postgres::create(
+            parent,
+            &["--shared_buffers=1GB", "--synchronous_standby_names=*"],
+        )?);
+        let standbys = [primary.0.standby(parent)?, primary.0.standby(parent)?];
+        wait_until("PostgreSQL's standbys", STANDBY_POLL, || {
+            let states = primary.query("SELECT sync_state FROM pg_stat_replication ORDER BY 1")?;
+            Ok(states.split_whitespace().eq(["potential", "sync"]))
+        })?;
+        let (first, last) = (merchants + 1, merchants + accounts);
+        primary.query(include_str!("postgres.sql"))?;
+        primary.query(&format!("INSERT INTO account SELECT generate_series(1, {last}), 1e9"))?;
+        primary.query("VACUUM ANALYZE account")?;
+        Ok(Self { primary, _standbys: standbys, payers: format!("random({first}, {last})") })
+    }
+
+    /// Payments per second to the first `merchants`. Clients use TCP, as those of a gateway do.
+    pub fn rate(&self, connections: usize, merchants: usize, seconds: u64) -> Result<f64> {
+        let script = format!(
+            "\\set payer {}\n\\set payee random(1, {merchants})\n\
+             SELECT pay('order-' || gen_random_uuid(), :payer, :payee, 1);\n",
+            self.payers
+        );
+        self.primary.transactions(
+            &script,
+            connections,
+            seconds,
+            &["--host=127.0.0.1", "--protocol=prepared"],
+        )
+    }
+}
+
 struct Server(Postgres);
 
 impl Server {
@@ -42,7 +86,7 @@ impl Server {
              FROM generate_series(1, {last}) AS n; CREATE TABLE payment (id bigserial PRIMARY KEY, \
              payer int NOT NULL, payee int NOT NULL, amount bigint NOT NULL); ANALYZE; CHECKPOINT;"
         );
-        command::read(self.0.command("psql").args(["--quiet", "--command", &tables]))?;
+        self.query(&tables)?;
         let single = format!(
             "\\set payer random({first}, {last})\nBEGIN;\n\
              UPDATE account SET debits = debits + 1 WHERE id = :payer;\n\
@@ -64,16 +108,28 @@ impl Server {
              credits = account.credits + sums.credits FROM sums WHERE account.id = sums.id;\n"
         );
         Ok(Rates {
-            hot_row: self.transactions(&single, HOT_ROW_CLIENTS, seconds)?,
-            batches: self.transactions(&batch, BATCH_CLIENTS, seconds)? * f64::from(BATCH_PAYMENTS),
+            hot_row: self.transactions(&single, HOT_ROW_CLIENTS, seconds, &[])?,
+            batches: self.transactions(&batch, BATCH_CLIENTS, seconds, &[])?
+                * f64::from(BATCH_PAYMENTS),
         })
     }
 
+    fn query(&self, sql: &str) -> Result<String> {
+        command::read(self.0.command("psql").args(["--tuples-only", "--command", sql]))
+    }
+
     /// How often a second the clients run this script.
-    fn transactions(&self, text: &str, clients: usize, seconds: u64) -> Result<f64> {
+    fn transactions(
+        &self,
+        text: &str,
+        clients: usize,
+        seconds: u64,
+        options: &[&str],
+    ) -> Result<f64> {
         let script = self.0.folder().join("pay.sql");
         fs::write(&script, text).context("writing the script")?;
         let mut pgbench = self.0.command("pgbench");
+        pgbench.args(options);
         pgbench.args(["--no-vacuum", "--client", &clients.to_string(), "--jobs", "2", "--time"]);
         let text = command::read(pgbench.arg(seconds.to_string()).arg("--file").arg(&script))?;
         per_second(&text).with_context(|| format!("pgbench printed no rate: {text}"))

@@ -12,8 +12,8 @@ use super::cluster::{BFT, CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
 use super::{
-    beside, capacity, engines, failover, growth, history, http, large, machine, micro, moves,
-    network,
+    baseline, capacity, engines, failover, growth, history, http, large, machine, micro, moves,
+    network, tigerbeetle,
 };
 use xtask::command;
 
@@ -54,12 +54,16 @@ const STEPS: &[Step] = &[
     step(&["12"], micro::credits),
     step(&["13", "13.id"], micro::memory),
     Step {
-        skipped: beside::without_baseline,
-        ..long(&["baseline", "baseline.p99"], beside::baseline)
+        skipped: tigerbeetle::missing,
+        ..long(&["tigerbeetle"], |bench| tigerbeetle::measure(bench, "tigerbeetle"))
     },
     Step {
-        skipped: beside::without_tigerbeetle,
-        ..long(&["tigerbeetle", "tigerbeetle.quic"], beside::tigerbeetle)
+        skipped: tigerbeetle::missing,
+        ..long(&["tigerbeetle.quic"], |bench| tigerbeetle::measure(bench, "tigerbeetle.quic"))
+    },
+    Step {
+        skipped: tigerbeetle::missing,
+        ..named(&["tigerbeetle.keyed"], |bench| tigerbeetle::measure(bench, "tigerbeetle.keyed"))
     },
     long(&["11"], growth::measure),
     Step { skipped: few_cores, ..long(&["18"], more_chains) },
@@ -72,7 +76,15 @@ const STEPS: &[Step] = &[
             http::measure,
         )
     },
-    Step { skipped: http::keyed::without_clients, ..long(http::keyed::ROWS, http::keyed::measure) },
+    Step {
+        skipped: http::h2load::missing,
+        ..long(&["h2.single", "h2.batch"], http::h2load::measure)
+    },
+    Step { skipped: http::without_wrk, ..named(http::keyed::ROWS, http::keyed::measure) },
+    Step {
+        skipped: baseline::missing,
+        ..named(&["restart", "restart.memory"], large::keys::compare_restarts)
+    },
     long(&["chains.1"], |bench| capacity::chains(bench, "chains.1", 1)),
     long(&["chains.2"], |bench| capacity::chains(bench, "chains.2", 2)),
     long(&["chains.4"], |bench| capacity::chains(bench, "chains.4", 4)),
@@ -104,7 +116,7 @@ const STEPS: &[Step] = &[
 pub const SINGLE: &[&str] = &["--max", "--batch", "1", "--in-flight", "1000"];
 pub const ALONE: &[&str] = &["--max", "--batch", "1", "--in-flight", "1", "--connections", "1"];
 /// Payments per request when latency is measured.
-pub const LATENCY_BATCH: &str = "2048";
+const LATENCY_BATCH: &str = "2048";
 /// How often overload is measured, each time beside a normal load.
 const OVERLOAD_TURNS: u64 = 3;
 /// Shortest duration of these loads.

@@ -8,19 +8,47 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use super::baseline::set_ratio;
 use super::cluster::{self, CANONICAL, wait_at_most};
-use super::load::Load;
+use super::load::{Load, Signed, Workbench};
 use xtask::command;
 
+const TURNS: usize = 3;
 /// As many as `loadtest` has requests under way.
 const CLIENTS: u32 = 4;
 /// Its clients wait for ever if the replicas do not answer.
 const LOAD_WAIT: Duration = Duration::from_secs(1_800);
 const POLL: Duration = Duration::from_millis(100);
 
+pub fn missing(bench: &Workbench) -> Option<String> {
+    bench.tigerbeetle.is_none().then(|| "--tigerbeetle names no program".to_owned())
+}
+
+/// Each turn of each system has a new cluster, and neither warms up. TigerBeetle gets as many
+/// transfers as this build has committed in the same turn.
+pub fn measure(bench: &mut Workbench, row: &'static str) -> Result<()> {
+    let program = bench.tigerbeetle.clone().context("--tigerbeetle names no program")?;
+    let load = match row {
+        "tigerbeetle.keyed" => Load { signed: Signed::Auto, ..bench.load(row, &["--keys"]) },
+        _ => bench.load(row, &["--max"]),
+    };
+    let mut turns = Vec::new();
+    bench.close();
+    for _ in 0..TURNS {
+        let chosen = std::mem::replace(&mut bench.has_shortcuts, row != "tigerbeetle.quic");
+        let prepared = bench.new_cluster(CANONICAL);
+        bench.has_shortcuts = chosen;
+        let own = bench.run_load(&mut prepared?, &load)?;
+        let count = format!("{:.0}", own.committed()).parse()?;
+        turns.push((own.rate(), rate(&program, bench.scratch(), &load, count)?));
+    }
+    set_ratio(bench, row, &turns, "/s");
+    Ok(())
+}
+
 /// Transfers a second on a new cluster, with the accounts of `load`. Its hot accounts stand for the
 /// merchants: each transfer has one of them on one side.
-pub fn rate(program: &Path, parent: &Path, load: &Load, transfers: u64) -> Result<f64> {
+fn rate(program: &Path, parent: &Path, load: &Load, transfers: u64) -> Result<f64> {
     let mut run = Run { program, folder: cluster::new_scratch(parent)?, processes: Vec::new() };
     let addresses = format!("--addresses={}", free_addresses()?.join(","));
     for replica in 0..CANONICAL.replicas {

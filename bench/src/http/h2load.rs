@@ -1,4 +1,4 @@
-//! Sends keyed payments by HTTP/2, with `h2load`.
+//! Rows `h2`: keyed payments by HTTP/2, with `h2load`.
 
 use std::fs;
 use std::net::TcpListener;
@@ -8,14 +8,37 @@ use anyhow::{Context, Result, ensure};
 use xtask::command;
 
 use super::new_bodies::Bodies;
-use super::{Gateway, Work, money_of_users};
-use crate::load::{Load, Prepared};
+use super::{BATCHES, Gateway, SINGLES, TURNS, Work, load, money_of_users, without};
+use crate::cluster::CANONICAL;
+use crate::load::{Load, Prepared, Workbench};
+use crate::steps::median;
 
 /// The requests under way are spread over these.
 const CONNECTIONS: usize = 4;
+/// A turn ends after a count of requests, so that the books can be checked exactly.
+const LOADS: [(&str, Work, usize); 2] =
+    [("h2.single", SINGLES, 150_000), ("h2.batch", BATCHES, 48)];
+
+pub fn missing(_: &Workbench) -> Option<String> {
+    without("h2load")
+}
+
+pub fn measure(bench: &mut Workbench) -> Result<()> {
+    bench.close();
+    let (mut prepared, load) = (bench.new_cluster(CANONICAL)?, load(bench, BATCHES, 1, "h2"));
+    bench.open(&mut prepared, &load)?;
+    let gateway = Gateway::start(&prepared)?;
+    gateway.learn_names(&load)?;
+    for (row, work, requests) in LOADS {
+        let rates = (0..TURNS).map(|_| run(&gateway, &prepared, &load, work, requests));
+        let rates = rates.collect::<Result<Vec<_>>>()?;
+        bench.figures.set(row, median(rates.clone()), format!("{rates:.0?}"));
+    }
+    Ok(())
+}
 
 /// Returns the payments per second. Fails unless the books show exactly the payments that were sent.
-pub fn run(
+fn run(
     gateway: &Gateway,
     prepared: &Prepared,
     load: &Load,

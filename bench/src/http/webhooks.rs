@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{ACCOUNTS, Gateway};
 use crate::cluster::CANONICAL;
@@ -24,7 +24,10 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let mut prepared = bench.new_cluster(CANONICAL)?;
     bench.open(&mut prepared, &load)?;
     let gateway = Gateway::with(&prepared, "admin,read", &["--allow-webhooks", "127.0.0.1/32"])?;
-    let start = gateway.ask("/v1/events?from=now", None)?["cursor"].take();
+    let start = serde_json::from_slice::<serde_json::Value>(
+        &gateway.ask("/v1/events?from=now", None)?,
+    )?["cursor"]
+        .take();
     bench.run_load(&mut prepared, &load)?;
 
     let listener = TcpListener::bind("127.0.0.1:0")?;
@@ -33,7 +36,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     std::thread::spawn(move || receive(&listener, &sender).inspect_err(|it| eprintln!("{it:#}")));
     let begin = Instant::now();
     let webhook = json!({"url": url, "after": start, "batch_size": BATCH_SIZE});
-    gateway.ask("/v1/webhooks", Some(webhook))?;
+    gateway.ask("/v1/webhooks", Some(webhook.to_string()))?;
     let (mut ids, mut requests) = (HashSet::new(), 0);
     while (ids.len() as f64) < prepared.payments {
         let missing = || format!("only {} of {} events came", ids.len(), prepared.payments);
@@ -66,18 +69,5 @@ fn receive(listener: &TcpListener, batches: &Sender<String>) -> Result<()> {
             stream.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n")?;
             batches.send(String::from_utf8(body)?)?;
         }
-    }
-}
-
-impl Gateway {
-    fn ask(&self, path: &str, body: Option<Value>) -> Result<Value> {
-        let agent: ureq::Agent = ureq::Agent::config_builder().proxy(None).build().into();
-        let request = ureq::http::Request::builder()
-            .method(if body.is_some() { "POST" } else { "GET" })
-            .uri(format!("{}{path}", self.url))
-            .header("authorization", format!("Bearer {}", self.key))
-            .header("content-type", "application/json")
-            .body(body.map(|it| it.to_string()).unwrap_or_default())?;
-        Ok(serde_json::from_slice(&agent.run(request)?.body_mut().read_to_vec()?)?)
     }
 }

@@ -1,5 +1,6 @@
 //! Rows `keys`: the rate of keyed batches on one replica that keeps many keys, and whether samples
 //! of these keys get their first answer after a restart and after a move.
+//! Rows `restart` compare the time of such a restart with an earlier release.
 
 use std::fs;
 use std::path::Path;
@@ -10,9 +11,13 @@ use anyhow::{Context, Result, ensure};
 use xtask::command;
 
 use super::{all_committed, fill, keyed, samples_of};
+use crate::baseline::set_ratio;
 use crate::cluster::{CANONICAL, Shape};
 use crate::load::{Load, Prepared, Signed, Workbench};
+use crate::steps::median;
 
+const ONE_REPLICA: Shape = Shape { chains: 1, replicas: 1, ..CANONICAL };
+const RESTARTS: usize = 3;
 const NODE: &str = "shard-1";
 /// Chain 2 is the HF chain.
 const ADDED_CHAIN: &str = "3";
@@ -21,7 +26,7 @@ const MOVED_SLOTS: &str = "0-2047";
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     bench.close();
-    let mut prepared = bench.new_cluster(Shape { chains: 1, replicas: 1, ..CANONICAL })?;
+    let mut prepared = bench.new_cluster(ONE_REPLICA)?;
     // The first load of a cluster is slower.
     let warm_up = Load { signed: Signed::Router, ..bench.load("keys: first load", &["--max"]) };
     bench.run_load(&mut prepared, &warm_up)?;
@@ -57,6 +62,31 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     run(&["chain", "move", "--slots", MOVED_SLOTS, "--to", ADDED_CHAIN])?;
     let note = format!("an eighth of the slots moved in {:.0} s", begin.elapsed().as_secs_f64());
     repeat(bench, &prepared, &file, "keys.move", &note)
+}
+
+/// The two programs run one after the other, because each needs gigabytes.
+pub fn compare_restarts(bench: &mut Workbench) -> Result<()> {
+    bench.close();
+    let earlier = bench.baseline.clone().context("--baseline names no program")?;
+    let own = restart_cost(bench, &bench.programs.join("tributary"))?;
+    let earlier = restart_cost(bench, &earlier)?;
+    set_ratio(bench, "restart", &[(own.0, earlier.0)], " ns a key");
+    set_ratio(bench, "restart.memory", &[(own.1, earlier.1)], " B a key");
+    Ok(())
+}
+
+/// Returns nanoseconds and resident bytes for each key, because a fill exceeds its goal.
+fn restart_cost(bench: &mut Workbench, program: &Path) -> Result<(f64, f64)> {
+    let mut prepared = bench.cluster_of(program, ONE_REPLICA)?;
+    let load = Load { seconds: 1, ..keyed(bench, "after a restart", &["--rate", "100"]) };
+    bench.open(&mut prepared, &load)?;
+    let keys = fill(bench, &prepared, bench.sizes.kept_keys)?.0 as f64;
+    let seconds = (0..RESTARTS).map(|_| prepared.cluster.restart_seconds(NODE));
+    let seconds = seconds.collect::<Result<Vec<_>>>()?;
+    bench.figures.remarks.push(format!("restarts with {keys} keys: {seconds:.1?} s"));
+    let bytes =
+        bench.run_load(&mut prepared, &load)?.number(&format!("/processes/{NODE}/resident_bytes"));
+    Ok((median(seconds) * 1e9 / keys, bytes / keys))
 }
 
 /// Repeats the samples in `keys`, and sets the row. Fails unless all of them replay.

@@ -43,10 +43,37 @@ impl Postgres {
     }
 
     pub fn create(parent: &Path, settings: &'static [&'static str]) -> Result<Self> {
+        let mut postgres =
+            Self::without_data(parent, settings, format!("{:x}", rand::random::<u128>()))?;
+        let mut init = postgres.command("initdb");
+        init.args(["--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync"]);
+        output(
+            init.args(["--username", USER, "--pwfile"]).arg(postgres.folder().join("password")),
+        )?;
+        postgres.port = reserve_address()?.port();
+        postgres.try_start()?;
+        Ok(postgres)
+    }
+
+    /// Starts a copy of this server that follows it by streaming replication.
+    pub fn standby(&self, parent: &Path) -> Result<Self> {
+        let mut standby = Self::without_data(parent, self.settings, self.password.clone())?;
+        let mut copy = self.command("pg_basebackup");
+        copy.args(["--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--pgdata"]);
+        output(copy.arg(standby.folder().join("data")))?;
+        standby.port = reserve_address()?.port();
+        standby.try_start()?;
+        Ok(standby)
+    }
+
+    fn without_data(
+        parent: &Path,
+        settings: &'static [&'static str],
+        password: String,
+    ) -> Result<Self> {
         let programs = programs().context("PostgreSQL is not installed")?;
         let folder = TempDir::with_prefix_in("tributary-postgres-", parent)?;
         fs::set_permissions(&folder, fs::Permissions::from_mode(0o700))?;
-        let password = format!("{:x}", rand::random::<u128>());
         let password_file = folder.path().join("password");
         fs::write(&password_file, &password)?;
         let is_root = password_file.metadata()?.uid() == 0;
@@ -55,13 +82,7 @@ impl Postgres {
             chown(&password_file, Some(NOBODY), None)?;
         }
         let server = Mutex::default();
-        let mut postgres = Self { programs, folder, is_root, port: 0, password, settings, server };
-        let mut init = postgres.command("initdb");
-        init.args(["--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync"]);
-        output(init.args(["--username", USER, "--pwfile"]).arg(password_file))?;
-        postgres.port = reserve_address()?.port();
-        postgres.try_start()?;
-        Ok(postgres)
+        Ok(Self { programs, folder, is_root, port: 0, password, settings, server })
     }
 
     #[must_use]
@@ -119,7 +140,7 @@ impl Postgres {
         let deadline = Instant::now() + START_WAIT;
         loop {
             let said = fs::read_to_string(&log)?;
-            if said.contains("ready to accept connections") {
+            if said.contains("ready to accept") {
                 return Ok(());
             }
             let may_come = child.try_wait()?.is_none() && Instant::now() < deadline;
