@@ -149,7 +149,7 @@ impl Submission {
 
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
         self.check_rights(caller)?;
-        let (api, _running) = (&caller.api, Running::begin(&caller.api, &self)?);
+        let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
         if self.texts.is_some() {
             Box::pin(texts::store(from_ref(&self), caller, running.count))
                 .await
@@ -241,6 +241,8 @@ fn paid_now(result: &ResultWithCause) -> Option<&Outcome> {
 struct Running<'a> {
     api: &'a Api,
     hash: blake3::Hash,
+    /// How many single submissions were in flight when this one began, itself included.
+    count: usize,
 }
 
 impl<'a> Running<'a> {
@@ -257,7 +259,7 @@ impl<'a> Running<'a> {
         if !running.insert(hash) {
             return Err(submission.with_url(Code::StillRunning.because("repeat it in a moment")));
         }
-        Ok(Self { api, hash })
+        Ok(Self { api, hash, count: running.len() })
     }
 }
 
