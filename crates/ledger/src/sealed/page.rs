@@ -161,7 +161,7 @@ impl SealedPage {
 }
 
 /// A page with the hash of its records. So the thread that reads it can hash it for the ledger.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HashedPage {
     pub(super) page: SealedPage,
     pub(super) info: SealedInfo,
