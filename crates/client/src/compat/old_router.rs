@@ -61,6 +61,13 @@ impl Client {
     }
 }
 
+impl AskError {
+    pub(crate) fn is_undecodable(&self) -> bool {
+        let Self::Refused(reason) = self else { return false };
+        RouterError::Refused(reason.trim_start_matches("refused: ").to_owned()).is_undecodable()
+    }
+}
+
 impl Attempt {
     pub(crate) fn is_undecodable(&self) -> bool {
         matches!(self, Self::Reply(RouterReply::Error(error)) if error.is_undecodable())

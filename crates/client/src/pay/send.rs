@@ -168,6 +168,10 @@ impl Client {
                 {
                     return Ok((payment.id, last));
                 }
+                // Release 0.1 knows neither terms nor this read, so its refusal stands.
+                Err(error) if last.is_err() && error.is_undecodable() => {
+                    return Ok((payment.id, last));
+                }
                 report => report?,
             };
             let first = match report.verdict.outcome() {

@@ -78,6 +78,12 @@ async fn a_router_that_refuses_everything_leaves_an_earlier_submission_unknown()
         let result = client.send(request).await;
         assert!(matches!(result, Err(PayError::Unknown { .. })), "{result:?}");
     }
+    // A router of release 0.1 cannot have passed on any request with terms.
+    let undecodable = RouterReply::Error(RouterError::Refused("malformed message".to_owned()));
+    let (old, _) = setup.router(move |_| Some(undecodable.clone()));
+    let hold = Request::hold(&draft(0), Duration::from_secs(1));
+    let result = setup.client(&[&old]).await.send(hold).await;
+    assert!(matches!(result, Err(PayError::NotAccepted { .. })), "{result:?}");
 }
 
 #[tokio::test]
