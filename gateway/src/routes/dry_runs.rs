@@ -48,8 +48,8 @@ pub struct DryRun {
     /// Whether a customer has the amount and the fees now. Absent for other payers, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_covered: Option<bool>,
-    /// The `code` of a refusal that the accounts, the policies, the headroom or the supply give reason for
-    /// now. Absent if they give none, and without the scope `read`.
+    /// The `code` of a refusal that the accounts, earlier refunds, the policies, the headroom or the supply give
+    /// reason for now. Absent if they give none, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<&'static str>,
     /// The rule behind `refusal`.
@@ -151,8 +151,7 @@ pub async fn dry_run_split(
 
 /// Check a refund without making it
 ///
-/// It tells what policies say, and what their signers must approve. It does not check how much of the
-/// payment is left.
+/// It tells whether enough of the payment is left, what policies say, and what their signers must approve.
 #[utoipa::path(post, path = "/v1/dry-runs/refunds", tag = "payments", params(Headers), request_body = NewRefund, responses(
     (status = 200, body = DryRun, description = "The request would be submitted. `payer` is the merchant."),
 ))]

@@ -298,6 +298,22 @@ fn both_dry_runs_predict_what_the_ledger_says() {
     let capture = format!("holds capture {} --dry-run", hold["id"].as_str().unwrap());
     cluster.says(&capture, 0, &["allowed"]);
     cluster.says("pay ann shop 90.00 --dry-run", 1, &["insufficient_funds 90.00 GBP"]);
+    cluster.says(&format!("{capture} 90.01"), 1, &["capture_exceeds_hold", "ann shop"]);
+    let void = format!("holds void {}", hold["id"].as_str().unwrap());
+    cluster.says(&format!("{void} --dry-run"), 0, &["allowed"]);
+    cluster.says(&void, 0, &[]);
+    for line in [capture, format!("{void} --dry-run")] {
+        cluster.says(&line, 1, &["hold_not_open"]);
+    }
+    let paid = cluster.id_of("pay ann shop 2.50");
+    for (amount, before, refusal) in
+        [("251", "0", "refund_exceeds_payment"), ("100", "1", "refunded_total_differs")]
+    {
+        let line = format!("refund {paid} {amount} --refunded-before {before} --dry-run");
+        cluster.says(&line, 1, &[refusal, "shop ann"]);
+        let request = json!({"payment": paid, "amount": amount, "refunded_before": before});
+        api.post("/v1/dry-runs/refunds", refusal, &request).is(200, &json!({"refusal": refusal}));
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `--dry-run`: prints what the ledger would say about a payment, hold, split or exchange now.
+//! `--dry-run`: prints what the ledger would say about a request now.
 
 use std::process::ExitCode;
 
@@ -55,6 +55,7 @@ impl Submission<'_> {
         let reason = found.refusal.map(|code| match (code, found.rule.and(rule.as_ref())) {
             (_, Some(rule)) => rule.reason(code),
             (OutcomeCode::FeeAboveMaximum, _) => {
+                let sum = client.money(sum, asset).decimal();
                 format!("the payer has not agreed to the fees: give --fee-max {sum}")
             }
             _ => code.reason().to_owned(),
@@ -64,11 +65,7 @@ impl Submission<'_> {
         let (refusal, rule) =
             (found.refusal.map(OutcomeCode::as_str), rule.as_ref().map(rule_json));
         let result = refusal.unwrap_or(unrefused);
-        let [payer, payee] = match exchange {
-            // A quote has only the ids.
-            Some(_) => prepared.read_names(client, self.root).await?,
-            None => [prepared.payer, prepared.payees.join(",")],
-        };
+        let [payer, payee] = prepared.read_names(client, self.root).await?;
         let code = currency(client, asset);
         let mut document = json!({
             "submitted": false, "policies": verdict, "amount": total, "fee": sum,
@@ -87,9 +84,7 @@ impl Submission<'_> {
         print(self.format, &rows, &document)?;
         lines.iter().filter(|_| self.format == Format::Table).for_each(|line| tell(line));
         reason.iter().for_each(|reason| tell(&format!("It would not be accepted: {reason}.")));
-        tell(
-            "Nothing was submitted. A dry run does not check a merchant's funds, a quote, or what is left to capture, void or refund.",
-        );
+        tell("Nothing was submitted. A dry run does not check a merchant's funds or a quote.");
         Ok(if reason.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 

@@ -1,6 +1,6 @@
 //! A dry run: what the ledger would say about a request now. The order of checks is the ledger's.
 //!
-//! It does not check a merchant's funds, a quote, or what is left of a hold or a refunded payment.
+//! It does not check a merchant's funds or a quote.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tributary_client::{
     Signers, wall_clock,
 };
 
-use super::refusals::{refusal_of_accounts, refusal_of_scheme};
+use super::refusals::{refusal_of_accounts, refusal_of_hold, refusal_of_refund, refusal_of_scheme};
 
 /// After this, the checks that need the HF chain are left out.
 const HF_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -58,8 +58,14 @@ impl Prediction {
                 let limit = client.longest_hold(payer).await?;
                 found.exceeded_period = limit.filter(|it| Duration::from_millis(duration_ms) > *it);
             }
-            // The money of a capture or void was checked when it was held.
-            if checks.accounts && purpose.named_hold().is_none() {
+            if let Some(hold) = purpose.named_hold().filter(|_| checks.accounts) {
+                found.refusal = Box::pin(refusal_of_hold(client, request, hold)).await?;
+                if found.refusal.is_none() && !matches!(purpose, Purpose::Void(_)) {
+                    let legs: Vec<_> = request.legs().collect();
+                    found.refusal =
+                        refusal_of_orders(&restrictions(client, payer, &legs, checks).await?);
+                }
+            } else if checks.accounts {
                 Box::pin(found.check_policies(client, request, checks)).await?;
                 let first = Box::pin(found.first_refusal(client, request, checks)).await?;
                 (found.refusal, found.rule) = (first.map(|it| it.0), first.and_then(|it| it.1));
@@ -106,9 +112,7 @@ impl Prediction {
         let is_exchange = request.terms().purpose.exchange().is_some();
         let legs: Vec<_> = request.legs().filter(|_| !is_exchange).collect();
         let (payer, mut has_amount) = (request.sent().debit, None);
-        let parties = [payer].into_iter().chain(legs.iter().map(|leg| leg.credit));
-        let reads: Vec<_> = parties.map(|account| restriction(client, account, checks)).collect();
-        let orders = try_join_all(reads).await?;
+        let orders = restrictions(client, payer, &legs, checks).await?;
         if payer.is_user() {
             let available = client.holds(payer, None).await?.map(|it| it.value.available);
             let rest = available.map(|it| it.minus(orders[0].amount.into()).minus(request.total()));
@@ -120,11 +124,10 @@ impl Prediction {
             |has: Option<bool>| (has == Some(false)).then_some(OutcomeCode::InsufficientFunds);
         let of_accounts =
             if is_exchange { None } else { Box::pin(refusal_of_accounts(client, &legs)).await? };
-        let is_payee_blocked = orders[1..].iter().any(|it| it.is_blocked);
         let found = (self.exceeded_period.map(|_| OutcomeCode::PeriodTooLong))
+            .or(Box::pin(refusal_of_refund(client, request)).await?)
             .or(of_accounts)
-            .or(orders[0].is_blocked.then_some(OutcomeCode::DebitAccountFrozen))
-            .or(is_payee_blocked.then_some(OutcomeCode::CreditAccountFrozen))
+            .or(refusal_of_orders(&orders))
             .or(lacking(has_amount))
             .map(|code| (code, None))
             .or(self.policy_refusal)
@@ -162,6 +165,23 @@ async fn ruling(
         Ruling { refusal: refusal @ Some(_), .. } => Ruling { refusal, ..Ruling::default() },
         ruling => ruling,
     })
+}
+
+/// The payer's first, then each payee's.
+async fn restrictions(
+    client: &Client,
+    payer: AccountId,
+    legs: &[Payment],
+    checks: Checks,
+) -> Result<Vec<Restriction>, AskError> {
+    let parties = [payer].into_iter().chain(legs.iter().map(|leg| leg.credit));
+    let reads: Vec<_> = parties.map(|account| restriction(client, account, checks)).collect();
+    try_join_all(reads).await
+}
+
+fn refusal_of_orders(orders: &[Restriction]) -> Option<OutcomeCode> {
+    let is_payer = orders.iter().position(|it| it.is_blocked)? == 0;
+    Some(if is_payer { OutcomeCode::DebitAccountFrozen } else { OutcomeCode::CreditAccountFrozen })
 }
 
 async fn restriction(

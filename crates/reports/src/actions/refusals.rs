@@ -1,9 +1,9 @@
-//! Predicts the refusals that follow from the state of accounts, the charter and clearing.
+//! Predicts the refusals that follow from the state of accounts, holds, refunds, the charter and clearing.
 
 use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
-    AccountClass, AccountId, AskError, Backing, Balance, Charter, Client, OutcomeCode, Payment,
-    PaymentKind,
+    AccountClass, AccountId, AskError, Backing, Balance, Charter, Client, LookupError, OutcomeCode,
+    Payment, PaymentId, PaymentKind, Purpose, Request,
 };
 
 use crate::features::clearing::headroom_of;
@@ -35,6 +35,52 @@ pub async fn refusal_of_accounts(
         }
     }
     Ok(None)
+}
+
+/// Checks a capture or void against its hold. Funds and policies were checked when the money was held.
+pub async fn refusal_of_hold(
+    client: &Client,
+    request: &Request,
+    hold: PaymentId,
+) -> Result<Option<OutcomeCode>, AskError> {
+    let hold = match client.find_hold(hold, Some(request.payment().debit)).await {
+        Ok(hold) if hold.is_open() => hold,
+        Err(LookupError::Ask(error)) => return Err(error),
+        _ => return Ok(Some(OutcomeCode::HoldNotOpen)),
+    };
+    let legs: Vec<_> = request.legs().collect();
+    if matches!(request.terms().purpose, Purpose::Void(_)) {
+        Ok(None)
+    } else if !legs.iter().all(|leg| leg.credit.has_sponsor_of(hold.payment.credit)) {
+        Ok(Some(OutcomeCode::Unauthorized))
+    } else if request.total() > Balance::from(hold.remaining) {
+        Ok(Some(OutcomeCode::CaptureExceedsHold))
+    } else {
+        refusal_of_accounts(client, &legs).await
+    }
+}
+
+/// Checks a refund against what is left of its payment or exchange. Other requests pass.
+pub async fn refusal_of_refund(
+    client: &Client,
+    request: &Request,
+) -> Result<Option<OutcomeCode>, AskError> {
+    let purpose = &request.terms().purpose;
+    let (paid, proved, stated) =
+        match (purpose, purpose.exchange().and_then(|it| it.refund.as_ref())) {
+            (Purpose::Refund(it), _) => {
+                (it.original.record.parse().ok(), &it.original, it.refunded_before)
+            }
+            (_, Some(it)) => (it.original.received(), &it.original.last, it.refunded_before),
+            _ => return Ok(None),
+        };
+    let Some(paid) = paid else { return Ok(Some(OutcomeCode::NotRefundable)) };
+    Ok(match client.refunded_if_kept(&paid, proved.header.time).await? {
+        None => Some(OutcomeCode::RefundPeriodOver),
+        Some(sum) if stated.is_some_and(|it| it != sum) => Some(OutcomeCode::RefundedTotalDiffers),
+        Some(sum) => (request.sent().amount > paid.amount.checked_sub(sum).unwrap_or_default())
+            .then_some(OutcomeCode::RefundExceedsPayment),
+    })
 }
 
 /// Finds a wrong issuer, and an amount beyond the whole supply or headroom by the chains' last reports.
