@@ -38,9 +38,12 @@ fn lost_proofs_are_refused_and_lost_rows_are_paid_again_after_each_restore() {
     assert_eq!(import(150), json!(50));
     prove("0");
     for round in 1..=2 {
+        cluster.says("index update", 0, &[]);
+        cluster.says("payments list", 0, &["committed"]);
         cluster.stop();
         vault.restore_over(&cluster, &backup);
         cluster.start(&[]);
+        cluster.says("payments list", 1, &["a restore has lost"]);
         assert_eq!([import(150), import(150)], [json!(50), json!(0)]);
         prove(&round.to_string());
         cluster.says(&record, 0, &[&backup]);

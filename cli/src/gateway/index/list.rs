@@ -91,6 +91,7 @@ pub struct Search {
 pub async fn run(root: &Path, arguments: &ListArguments, format: Format) -> Result<()> {
     let (client, database) = (connect(root).await?, crate::database::open(root)?);
     let (filter, index) = (arguments.filter(&client, root).await?, Index::new(&client, &database));
+    index.check_restores().await?;
     let has_holds = filter.hold_state.is_some() || filter.status == Some(Status::Held);
     let table = if arguments.has_only_legs { LEG_TABLE } else { PAYMENT_TABLE };
     let mut rows = Rows::new(COLUMNS).in_table(if has_holds { HOLD_TABLE } else { table });

@@ -120,7 +120,11 @@ impl EventCursor {
     }
 
     /// Refuses a cursor that has passed blocks which the cluster does not have.
-    pub(super) fn check(&self, epochs: &Epochs) -> Result<(), AskError> {
+    ///
+    /// # Errors
+    /// [`AskError::LostCursor`], or a refusal if the cluster knows of no restore.
+    #[doc(hidden)]
+    pub fn check(&self, epochs: &Epochs) -> Result<(), AskError> {
         let (mut resume, mut first) = (self.clone(), None);
         for (&chain, place) in &mut resume.0 {
             if *place == Place::new(epochs, chain, place.at) {

@@ -11,6 +11,7 @@ mod list;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::select_ok;
 use tokio::time::timeout;
 use tributary_client::{
     Access, AskError, ChainId, Client, HistoryEntry, Link, OutcomeCode, Payment,
@@ -41,7 +42,9 @@ pub enum IndexError {
         "the index of payments is not built yet: a gateway builds it, or `tributary index update`"
     )]
     NotBuilt,
-    #[error("the index of payments is taking back what a restore has lost")]
+    #[error(
+        "the index of payments still has payments that a restore has lost: a gateway removes them, or `tributary index update`"
+    )]
     Rewinding,
     #[error(
         "the index of payments is of another cluster or institution: run `tributary index rebuild`"
@@ -70,6 +73,19 @@ impl Index {
 
     pub async fn coverage(&self) -> Result<Coverage, IndexError> {
         Ok(self.progress().await?.coverage)
+    }
+
+    /// Fails if the index has lost payments that no follower has noticed yet. Any one chain can tell.
+    pub async fn check_restores(&self) -> Result<(), IndexError> {
+        let (cursor, mut reads) = (cursor_of(&self.progress().await?)?, Vec::new());
+        for chain in self.client.chain_ids() {
+            reads.push(Box::pin(self.client.epochs(chain)));
+        }
+        let (epochs, _) = select_ok(reads).await?;
+        match cursor.check(&epochs) {
+            Err(AskError::LostCursor(_)) => Err(IndexError::Rewinding),
+            checked => Ok(checked?),
+        }
     }
 
     /// The refunds, legs and captures of each payment. Each comes with the link of its receipt.

@@ -59,6 +59,9 @@ impl Index {
             return Ok(None);
         };
         let (cursor, mut captures) = (cursor_of(&self.usable(progress)?)?, HashSet::new());
+        // After a restore, the hold can have ended in another way than the index says.
+        let epochs = self.client.epochs(self.client.chain_of(payment.debit)).await?;
+        cursor.check(&epochs)?;
         if hold.is_open_hold() {
             // The cursor can be between a capture and its further legs.
             for related in self.database.related_in_index(&[(*payment, None)]).await? {
