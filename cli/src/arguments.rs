@@ -140,7 +140,7 @@ pub enum Command {
 pub enum UserCommand {
     /// Pay from one account to another.
     ///
-    /// The accounts decide the kind of payment: user to merchant is a payment, merchant to user a
+    /// The accounts decide the kind of payment: customer to merchant is a payment, the reverse a
     /// payout, else a transfer. The name "issuer" is the institution's issuer account, by which
     /// money enters and leaves.
     ///

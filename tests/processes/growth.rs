@@ -143,6 +143,7 @@ fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
     cluster.says("chain move --slots 0-99 --to 2 --no-wait", 0, &[]);
     cluster.says("operations", 0, &["move 1 0 100 slots", "chain 2 to be ready"]);
     cluster.says("chain move --slots 50 --to 1", 1, &["operations abort 1"]);
+    cluster.says("operations show 1", 0, &["move 1 0 100 slots"]);
     cluster.says("operations pause 1", 0, &["operations resume 1"]);
     cluster.says("operations resume 1 --rate 9", 0, &["to be ready"]);
     cluster.says("operations abort 1", 0, &["Nothing is under way"]);

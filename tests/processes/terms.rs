@@ -54,11 +54,13 @@ fn a_payment_is_refunded_in_parts_and_never_beyond_its_amount() {
     cluster.says(&format!("refund {refused}"), 1, &["was not paid (insufficient_funds)"]);
     let refund = |rest: &str| format!("refund {paid}{rest}");
     let first = cluster.id_of(&refund(" 3.00"));
-    cluster.says(&refund(" 3.00"), 1, &["3.00 GBP of the payment", "--refunded-before 300"]);
+    cluster.says(&refund(" 3.00"), 1, &["3.00 GBP of the payment", "--refunded-before 3.00"]);
     cluster.says(&refund(" 8.99 --refunded-before 3.00"), 1, &["7.00 GBP is left"]);
     cluster.says(&refund(" 2.00 --key stale --refunded-before 0"), 1, &[]);
     cluster.says(&refund(" --key rest"), 0, &["committed 7.00 GBP shop ann"]);
     cluster.says(&refund(" --key rest"), 0, &["7.00 GBP", "not paid again"]);
+    let log = cluster.run_raw(&["refund", &paid, "--key", "rest"]).stderr;
+    assert!(!String::from_utf8_lossy(&log).contains("payment "), "it logs an unused id");
     cluster.says(&refund(" --key stale"), 1, &["key_reused 0.00 GBP"]);
     let late = cluster.id_of(&refund(""));
     cluster.says(&format!("payment {late}"), 0, &["refused refund_exceeds_payment"]);

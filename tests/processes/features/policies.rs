@@ -173,7 +173,7 @@ async fn sixteen_racing_payments_keep_a_limit_that_follows_a_move_as_orders_do()
     let Err(PayError::Refused { outcome, reason, .. }) = &retried else { panic!("{retried:?}") };
     assert!(outcome.receipt.replay && reason.contains("\"daily\""), "{retried:?}");
     cluster.says("pay ann shop=6.00,cafe=5.00", 1, &["the rule \"daily\" of limits@1"]);
-    cluster.says("holds create ann shop 10.00 --fee-max 0.24", 1, &["--fee-max 25"]);
+    cluster.says("holds create ann shop 10.00 --fee-max 0.24", 1, &["--fee-max 0.25"]);
     cluster.says("holds create ann shop 10.00 --fee-max 0.25", 0, &["0.25 GBP to shop"]);
     cluster.says("pay ann shop 0.01 --dry-run", 1, &["policy_refused", "\"daily\""]);
     cluster.says("accounts tag ann staff", 0, &[]);

@@ -12,12 +12,17 @@ use super::drains::{Drains, emptied};
 use super::moves::future_table;
 use super::operator_orders::{CHAIN_WAIT, order, read};
 use crate::exit::tell;
-use crate::output::{Format, Rows, cells, print};
+use crate::output::{Format, Rows, cells, print_all_or_one};
 
 #[derive(Debug, Subcommand)]
 pub enum OperationsCommand {
     /// List the changes in progress, and what each waits for.
     List,
+    /// Show one change in progress.
+    Show {
+        /// Its number in `operations list`.
+        number: u64,
+    },
     /// Start no further group of slots of this move.
     Pause {
         /// The number of the move in `operations list`.
@@ -44,6 +49,7 @@ pub async fn run(
     command: OperationsCommand,
     format: Format,
 ) -> Result<()> {
+    let wanted = if let OperationsCommand::Show { number } = command { Some(number) } else { None };
     change(client, root, command).await?;
     let shape = read(client).await?.value;
     let mut all = of_shape(&shape);
@@ -58,7 +64,7 @@ pub async fn run(
             }
         }
     }
-    if all.is_empty() && format == Format::Table {
+    if all.is_empty() && wanted.is_none() && format == Format::Table {
         tell("Nothing is under way.");
         return Ok(());
     }
@@ -69,12 +75,12 @@ pub async fn run(
         let rate = it.accounts_per_second.map(|rate| rate.to_string());
         rows.push(cells![it.kind, number, done, total, it.unit, rate, it.waits_for.as_str()]);
     }
-    print(format, &rows, &all)
+    print_all_or_one(format, rows, &all, &["number"], wanted)
 }
 
 async fn change(client: &Client, root: &Path, command: OperationsCommand) -> Result<()> {
     let (number, rate, change) = match command {
-        OperationsCommand::List => return Ok(()),
+        OperationsCommand::List | OperationsCommand::Show { .. } => return Ok(()),
         OperationsCommand::Pause { number } => (number, None, ShapeChange::PauseMove(number)),
         OperationsCommand::Resume { number, rate } => {
             (number, rate, ShapeChange::ResumeMove(number))

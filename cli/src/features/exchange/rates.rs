@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use clap::Args;
 use serde_json::json;
 use tributary_client::market::Market;
@@ -10,7 +10,7 @@ use tributary_client::{AssetCode, Client};
 use tributary_reports::InstitutionNames;
 
 use crate::accounts::names::{asset, parse_currency};
-use crate::exit::tell;
+use crate::exit::{WrongUsage, tell};
 use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Args)]
@@ -21,10 +21,20 @@ pub struct RatesArguments {
     /// Only those for which the payee gets this one.
     #[arg(value_parser = parse_currency)]
     to: Option<AssetCode>,
+    /// The last word of `rates list FROM TO`.
+    #[arg(hide = true, value_parser = parse_currency)]
+    third: Option<AssetCode>,
 }
 
 pub async fn run(client: &Client, arguments: &RatesArguments, format: Format) -> Result<()> {
-    let RatesArguments { from, to } = *arguments;
+    let RatesArguments { mut from, mut to, third } = *arguments;
+    let assets = client.assets().await?;
+    // `list` is a verb, unless a currency has that code.
+    if from == "LIST".parse().ok() && assets.iter().all(|it| Some(it.code) != from) {
+        (from, to) = (to, third);
+    } else if third.is_some() {
+        bail!(WrongUsage("give at most two currencies".to_owned()));
+    }
     for code in from.into_iter().chain(to) {
         asset(client, code).await?;
     }
@@ -33,7 +43,7 @@ pub async fn run(client: &Client, arguments: &RatesArguments, format: Format) ->
     if !book.silent.is_empty() {
         book = Market::new(client).book().await?;
     }
-    let (institutions, assets) = (InstitutionNames::read(client).await?, client.assets().await?);
+    let institutions = InstitutionNames::read(client).await?;
     let mut prices: Vec<_> = book.prices().collect();
     prices.retain(|(_, it)| from.is_none_or(|a| a == it.from) && to.is_none_or(|b| b == it.to));
     prices.sort_by_key(|(_, it)| (it.from, it.to, Reverse(it.rate)));

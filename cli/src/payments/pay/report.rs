@@ -24,6 +24,9 @@ use crate::features::exchange::amounts::Amounts;
 use crate::output::{Extended, Format, Rows, cells, print, print_line, quoted};
 use crate::times::iso;
 
+const APPROVAL_ADVICE: &str =
+    "Give --idempotency-key, and --approve-with or --approvals. --dry-run lists the signers.";
+
 pub struct Report {
     id: Option<PaymentId>,
     status: Status,
@@ -45,6 +48,8 @@ pub struct Report {
     hold: HoldFacts,
     effects: PolicyEffects,
     exchange: Option<Amounts>,
+    /// The options that would get past a refusal.
+    advice: Option<String>,
 }
 
 impl Report {
@@ -72,6 +77,7 @@ impl Report {
             hold,
             effects: PolicyEffects::default(),
             exchange: None,
+            advice: None,
         }
     }
 
@@ -139,7 +145,18 @@ impl Report {
         {
             *shown = client.money(rest, prepared.request.payment().asset);
         }
-        Self { id: Some(id), status, outcome, first_id, ..report }
+        let decimal = |sum| client.money(sum, prepared.request.sent().asset).decimal();
+        let advice = outcome.and_then(|it| match (it.receipt.code, it.receipt.detail()) {
+            (_, Detail::Refunded(sum)) => {
+                Some(format!("For a further refund, add: --refunded-before {}", decimal(sum)))
+            }
+            (_, Detail::Fee(sum)) => {
+                Some(format!("To agree to it, give: --fee-max {}", decimal(sum)))
+            }
+            (OutcomeCode::ApprovalMissing, _) => Some(APPROVAL_ADVICE.to_owned()),
+            _ => None,
+        });
+        Self { id: Some(id), status, outcome, first_id, advice, ..report }
     }
 
     pub fn with_names(self, [payer, payee]: [String; 2]) -> Self {
@@ -216,18 +233,7 @@ impl Report {
         if let Some(sentence) = self.sentence() {
             tell(&sentence);
         }
-        if let Some(Detail::Refunded(sum)) = self.outcome.map(|outcome| outcome.receipt.detail()) {
-            tell(&format!("For a further refund, add: --refunded-before {sum}"));
-        }
-        match self.outcome.map(|it| (it.receipt.code, it.receipt.detail())) {
-            Some((_, Detail::Fee(sum))) => tell(&format!("To agree to it, give: --fee-max {sum}")),
-            Some((OutcomeCode::ApprovalMissing, _)) => {
-                tell(
-                    "Give --idempotency-key, and --approve-with or --approvals. --dry-run lists the signers.",
-                );
-            }
-            _ => {}
-        }
+        self.advice.iter().for_each(|advice| tell(advice));
         if !self.other_legs.is_empty() {
             tell("The payment is one leg of a split. Each other leg has a refund of its own:");
         }

@@ -57,8 +57,10 @@ impl Submission<'_> {
         let report = match prepared {
             Err(reason) => Report::not_submitted(self.typed.clone(), id, reason),
             Ok((client, prepared)) => {
-                // If this process is killed, the log still has the id.
-                tracing::info!("payment {}", prepared.request.payment().id);
+                // If this process is killed, the log still has the id. With a key, an earlier id may count.
+                if !self.has_key() {
+                    tracing::info!("payment {}", prepared.request.payment().id);
+                }
                 let client = client.with_deadline(deadline - Instant::now());
                 let (reading, mut names) = (prepared.read_names(&client, self.root), None);
                 let result = tokio::select! {

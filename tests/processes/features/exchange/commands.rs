@@ -36,7 +36,7 @@ fn a_dealer_quotes_from_its_registration_to_its_revocation() {
 }
 
 fn registration_names_what_is_missing(bank: &Bank) {
-    bank.says("rates", 0, &["There is no dealer"]);
+    bank.says("rates list", 0, &["There is no dealer"]);
     bank.run("dealer allow");
     bank.open_desks(&["GBP"], 100_000);
     bank.run("merchants open fx-EUR --currency EUR");
@@ -108,7 +108,7 @@ fn refunds_are_bounded(bank: &Bank, id: &str) {
     let first = field(&bank.json(&part), "id");
     bank.says(&part, 0, &[&first, "5.00 EUR 3.98 GBP shop ann", "was not paid again"]);
     bank.says(&format!("refund {id} 6.00 --key part"), 1, &["key_reused"]);
-    bank.says(&format!("refund {id} 5.00"), 1, &["--refunded-before 500"]);
+    bank.says(&format!("refund {id} 5.00"), 1, &["--refunded-before 5.00"]);
     bank.says(&format!("refund {id} 15.01 --key more"), 1, &["refund_exceeds_payment"]);
     bank.says(&format!("refund {first}"), 1, &["was paid by a merchant"]);
     let forth = bank.run("quote ann shop --send 1.00");
