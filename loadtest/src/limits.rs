@@ -97,8 +97,13 @@ impl Load {
              --payment-refund-percent count twice: a hold must end, and a refund needs a payment"
         );
         ensure!(
-            !self.is_mixed() || self.signed != Signed::FrontEnd && self.ready_made.is_none(),
-            "--signed front-end and --ready-made are for plain payments through the SDK"
+            !self.is_mixed() || self.ready_made.is_none(),
+            "--ready-made is for plain payments through the SDK"
+        );
+        ensure!(
+            self.signed != Signed::FrontEnd
+                || terms.gateway.is_none() && terms.hold_percent <= Some(0),
+            "--signed front-end cannot be used with --gateway or --hold-percent"
         );
         ensure!(
             terms.gateway.is_none() || self.signed != Signed::Owner,
@@ -199,7 +204,7 @@ mod tests {
             ("--hold-percent 40 --payment-refund-percent 11", "count twice"),
             ("--profile checkout", "--gateway"),
             ("--void-percent 5", "--hold-percent"),
-            ("--keys --signed front-end", "plain payments"),
+            ("--hold-percent 5 --signed front-end", "--signed front-end"),
             ("--keys --ready-made 5", "plain payments"),
             ("--gateway http://localhost", "--api-key-file"),
             ("--gateway localhost:80 --api-key-file k", "expected an address"),

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::join_all;
-use tributary_client::{Client, ItemError, OutcomeCode, Payment, PaymentId, Request};
+use tributary_client::{Batch, Client, ItemError, OutcomeCode, Payment, PaymentId, Request};
 
 pub use self::gateway::Gateway;
 pub use self::http::{Http, parse_url};
@@ -66,6 +66,7 @@ pub struct Part {
     items: Vec<Item>,
     /// For the SDK, unless they are refunds. These need a proof first.
     requests: Vec<Request>,
+    batches: Vec<Batch>,
 }
 
 /// What all requests of one load share.
@@ -93,7 +94,7 @@ impl MixedLoad {
     }
 
     /// Chooses the steps of these payments, and makes and signs their parts.
-    pub fn prepare(&self, mut items: Vec<Item>) -> Vec<Part> {
+    pub fn prepare(&self, sender: &Sender, mut items: Vec<Item>) -> Result<Vec<Part>> {
         lock(&self.steps).assign(&mut items, Instant::now());
         // The SDK would send plain payments first, and let those with terms wait for the answer.
         let is_with_all = self.has_keys && self.gateway.is_none();
@@ -101,14 +102,14 @@ impl MixedLoad {
             items.extract_if(.., |it| matches!(it.step, Step::Refund(_))).collect();
         let holds: Vec<_> =
             items.extract_if(.., |it| !is_with_all && it.step != Step::Pay).collect();
-        let unsigned = |items| Part { items, requests: Vec::new() };
+        let unsigned = |items| Part { items, requests: Vec::new(), batches: Vec::new() };
         let signed = |items: Vec<Item>| {
             let mut requests = Vec::with_capacity(items.len());
             requests.extend(items.iter().filter_map(|item| self.request(item)));
-            Part { items, requests }
+            sender.batches(&requests).map(|batches| Part { items, requests, batches })
         };
         let mut parts: Vec<_> = match self.gateway {
-            None => vec![signed(items), signed(holds), unsigned(refunds)],
+            None => vec![signed(items)?, signed(holds)?, unsigned(refunds)],
             // The gateway has batches only of payments.
             Some(_) => {
                 let singles = holds.into_iter().chain(refunds).map(|item| vec![item]);
@@ -116,21 +117,21 @@ impl MixedLoad {
             }
         };
         parts.retain(|part| !part.items.is_empty());
-        parts
+        Ok(parts)
     }
 
     /// Sends the parts of a request that was `due` and `sent` at these times after `begin`.
     pub async fn send(
         &self,
-        Sender { client, begin, pending, .. }: &Sender,
+        sender @ Sender { client, begin, pending, .. }: &Sender,
         parts: Vec<Part>,
         [due, sent]: [Duration; 2],
     ) -> Result<Vec<AnsweredRequest>> {
-        let send = |Part { items, requests }| async move {
+        let send = |Part { items, requests, batches }| async move {
             let answers = match &self.gateway {
                 Some(gateway) => gateway.send(&items, self.has_keys, self.hold_duration).await?,
                 None if requests.is_empty() => self.refund(client, &items).await,
-                None => sdk::submit(client, &requests).await,
+                None => sdk::submit(sender, &requests, &batches).await,
             };
             let answered = begin.elapsed();
             lock(&self.steps).note(&items, &answers, Instant::now());

@@ -6,10 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tributary_client::{
-    Batch, Client, ItemFailure, ItemResult, OnNoHeadroom, OutcomeCode, PaymentDraft,
-    ResultWithCause, SigningKey,
-};
+use tributary_client::{Batch, Client, ItemResult, PaymentDraft, SigningKey, Submittable};
 
 use crate::drive::lock;
 use crate::mixed::{Item, MixedLoad, Part};
@@ -74,27 +71,20 @@ impl Answered {
 
 impl Sender {
     /// Payers are grouped by chain at the start. Those that have moved since need the router.
-    /// Payments that lack headroom go there too, so that the rest of their batch is not repeated.
-    async fn submit(&self, drafts: &[PaymentDraft], batches: &[Batch]) -> Vec<ItemResult> {
-        let client = &self.client;
-        let mut results = match batches {
-            [batch] => {
-                client.on_no_headroom(OnNoHeadroom::Return).submit_batch_with_causes(batch).await
-            }
-            _ => return client.submit(drafts).await,
-        };
-        let is_open = |it: &ResultWithCause| {
-            let code = it.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));
-            matches!(code, Some(OutcomeCode::Moved | OutcomeCode::NoHeadroom))
-        };
-        let open = results.iter_mut().zip(drafts).filter(|(result, _)| is_open(result));
-        let (places, again): (Vec<_>, Vec<PaymentDraft>) = open.unzip();
-        if !again.is_empty() {
-            for (place, result) in places.into_iter().zip(client.submit_with_causes(&again).await) {
-                *place = result;
-            }
-        }
+    pub async fn submit(
+        &self,
+        requests: &[impl Submittable],
+        batches: &[Batch],
+    ) -> Vec<ItemResult> {
+        let [batch] = batches else { return self.client.submit(requests).await };
+        let results = self.client.submit_batch_with_fallback(batch).await;
         results.into_iter().map(|result| result.map_err(|it| it.error)).collect()
+    }
+
+    /// There are none if the router signs.
+    pub fn batches(&self, requests: &[impl Submittable]) -> Result<Vec<Batch>> {
+        let Some(signer) = &self.signer else { return Ok(Vec::new()) };
+        Ok(self.client.sign_requests(signer, requests)?)
     }
 
     /// Signs and sends a request that has no scheduled time.
@@ -123,12 +113,11 @@ impl Sender {
     fn sign(&self, payments: Payments) -> Result<Request> {
         let drafts = match payments {
             Payments::Plain(drafts) => drafts,
-            Payments::Mixed(items, load) => return Ok(Request::Mixed(load.prepare(items), load)),
+            Payments::Mixed(items, load) => {
+                return Ok(Request::Mixed(load.prepare(self, items)?, load));
+            }
         };
-        let batches = match &self.signer {
-            Some(signer) => self.client.sign_batches(signer, &drafts)?,
-            None => Vec::new(),
-        };
+        let batches = self.batches(&drafts)?;
         Ok(Request::Plain(drafts, batches))
     }
 

@@ -149,6 +149,8 @@ fn keys_holds_and_refunds_pass_through_sdk_and_gateway() {
         });
     }
 
+    run(&cluster, &format!("{load} --signed front-end"), 0, &["keys: "]);
+
     let checkout = "--profile checkout --rate 100 --duration 2 --p99-below 1m";
     run(&cluster, &format!("{SMALL} {checkout} {through}"), 0, &["PASS", "held: ", "keys: "]);
 

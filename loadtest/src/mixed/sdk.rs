@@ -2,11 +2,12 @@
 
 use futures_util::{StreamExt as _, stream};
 use tributary_client::{
-    AskError, Client, ItemError, ItemResult, LookupError, Payment, PaymentDraft, Request,
+    AskError, Batch, Client, ItemError, ItemResult, LookupError, Payment, PaymentDraft, Request,
 };
 
 use super::keys::key_of_item;
 use super::{Answer, Item, MixedLoad, Step};
+use crate::sender::Sender;
 
 /// Most payments whose proofs one request reads at once.
 const PROOFS_AT_ONCE_MAX: usize = 32;
@@ -63,8 +64,12 @@ impl MixedLoad {
     }
 }
 
-pub(super) async fn submit(client: &Client, requests: &[Request]) -> Vec<Answer> {
-    let results = client.submit(requests).await.into_iter();
+pub(super) async fn submit(
+    sender: &Sender,
+    requests: &[Request],
+    batches: &[Batch],
+) -> Vec<Answer> {
+    let results = sender.submit(requests, batches).await.into_iter();
     results.zip(requests).map(|(result, request)| answer(result, request.payment())).collect()
 }
 
