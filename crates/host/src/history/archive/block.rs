@@ -10,7 +10,7 @@ use tributary_chain::{Batch, Body, DenseTree, Header};
 use tributary_ledger::outcome::{BlockOutcomes, Subject};
 use tributary_ledger::proof::{OutcomeProof, OutcomeSubject};
 use tributary_replica::store::{StorageFault, StoredBlock};
-use tributary_types::codec::decode_exact;
+use tributary_types::codec::{DecodeError, decode_exact};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, InstitutionId, PaymentId, Position, Receipt};
 
@@ -32,11 +32,23 @@ impl Block {
     /// [`StorageFault::Corrupt`] if the bytes are not canonical, or if body and outcomes do not fit
     /// together.
     pub fn decode(stored: &StoredBlock) -> Result<Self, StorageFault> {
+        Self::with_body(stored, decode_exact(&stored.body))
+    }
+
+    /// Leaves out terms and owner signatures, which take most of a keyed block's memory.
+    pub(crate) fn decode_without_attachments(stored: &StoredBlock) -> Result<Self, StorageFault> {
+        Self::with_body(stored, Body::decode_without_attachments(&stored.body))
+    }
+
+    fn with_body(
+        stored: &StoredBlock,
+        body: Result<Body, DecodeError>,
+    ) -> Result<Self, StorageFault> {
         let corrupt = |reason: String| StorageFault::Corrupt {
             what: format!("block {} of chain {}", stored.header.height, stored.header.chain),
             reason,
         };
-        let body = decode_exact(&stored.body).map_err(|error| corrupt(error.to_string()))?;
+        let body = body.map_err(|error| corrupt(error.to_string()))?;
         let outcomes =
             decode_exact(&stored.outcomes).map_err(|error| corrupt(error.to_string()))?;
         Self::new(stored.header.clone(), body, outcomes).map_err(corrupt)

@@ -33,7 +33,7 @@ impl FrameIds {
     pub fn of(pack: &PackId, frame: &Frame) -> Result<Self, StorageFault> {
         let mut times = IdTimes::NONE;
         for (block, _) in frame {
-            times.add_block(&Block::decode(block)?);
+            times.add_block(&Block::decode_without_attachments(block)?);
         }
         let spans = times.spans().map(|(oldest, newest)| {
             (oldest.get().wrapping_sub(pack.time.get()).cast_signed(), newest.since_ms(oldest))

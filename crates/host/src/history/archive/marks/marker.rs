@@ -102,7 +102,7 @@ impl Marker {
                 lacks_block = true;
                 break;
             };
-            let block = Block::decode(&stored)?;
+            let block = Block::decode_without_attachments(&stored)?;
             self.mark(&block)?;
             (marked, outcomes) = (marked.next(), outcomes + block.outcome_count());
         }
