@@ -152,19 +152,15 @@ impl ChainDriver {
             self.replica.handle_persisted(number);
             return Ok(());
         };
-        self.queue_write(number, write)
+        self.writes_under_way += 1;
+        let done = self.outputs.completed.clone();
+        self.outputs.log_jobs.send(LogJob { number, write, done }).map_err(|_| End::Gone)
     }
 
     /// Writes of a chain stay in order: it makes none itself while the log's thread still has one.
     pub(super) fn may_bypass_log_thread(&self, write: &LogWrite) -> bool {
         let bytes: usize = write.entries.iter().map(|entry| entry.data.len()).sum();
         self.writes_under_way == 0 && bytes <= INLINE_BYTES_MAX
-    }
-
-    pub(super) fn queue_write(&mut self, number: u64, write: LogWrite) -> Result<(), End> {
-        self.writes_under_way += 1;
-        let done = self.outputs.completed.clone();
-        self.outputs.log_jobs.send(LogJob { number, write, done }).map_err(|_| End::Gone)
     }
 
     fn executed(&mut self, block: Arc<ExecutedBlock>) -> Result<(), End> {

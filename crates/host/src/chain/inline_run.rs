@@ -13,14 +13,6 @@ use super::input::{PeerInput, Request};
 use super::shared_chain::Input;
 use crate::node::stop::StopState;
 
-/// How far an inline run goes. It always stops at a log write, a read of the state, a snapshot or evidence.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Extent {
-    /// It also stops after a reply, and before a follower executes a block.
-    Awaited,
-    All,
-}
-
 impl ChainDriver {
     /// Whether this input may run inline: it is small, and the chain has nothing else to do
     /// that would take long.
@@ -59,13 +51,13 @@ impl ChainDriver {
             Input::Peer(input) => self.take_peer(input),
             Input::Request(request) => self.take_request(request),
         }
-        self.advance_inline(Extent::Awaited);
+        self.advance_inline();
     }
 
     /// The small log write at which an inline run has stopped, with its number.
-    pub(super) fn left_write(&self) -> Option<(u64, LogWrite)> {
+    pub(super) fn left_write(&self) -> Option<(u64, &LogWrite)> {
         let Some(Effect::Persist(number, write)) = &self.left_effect else { return None };
-        (self.is_running() && self.may_bypass_log_thread(write)).then(|| (*number, write.clone()))
+        (self.is_running() && self.may_bypass_log_thread(write)).then_some((*number, write))
     }
 
     /// That write is durable.
@@ -73,22 +65,8 @@ impl ChainDriver {
         self.left_effect = None;
         self.replica.handle_persisted(number);
         if self.has_little_to_do() {
-            self.advance_inline(Extent::Awaited);
+            self.advance_inline();
         }
-    }
-
-    /// Does the rest of the work if it is little. Returns whether the chain's thread can sleep on.
-    pub(super) fn try_finish(&mut self) -> bool {
-        if self.progress == Progress::Busy && self.has_little_to_do() {
-            // The log was busy or slow.
-            if let Some((number, write)) = self.left_write() {
-                self.left_effect = None;
-                self.ended = self.queue_write(number, write).err();
-            } else if self.left_effect.is_none() {
-                self.advance_inline(Extent::All);
-            }
-        }
-        !self.has_work_left()
     }
 
     /// Whether anything is due before the chain's thread wakes by itself.
@@ -98,8 +76,8 @@ impl ChainDriver {
             || Instant::now() + self.max_wait() < self.wakes_at
     }
 
-    fn advance_inline(&mut self, extent: Extent) {
-        match self.carry_out_inline(extent) {
+    fn advance_inline(&mut self) {
+        match self.carry_out_awaited() {
             Ok(progress) => {
                 self.progress = progress;
                 self.publish();
@@ -108,11 +86,12 @@ impl ChainDriver {
         }
     }
 
-    fn carry_out_inline(&mut self, extent: Extent) -> Result<Progress, End> {
-        let is_awaited = extent == Extent::Awaited;
+    /// Stops after a reply, and before a log write, a follower's execution of a block, a read of the
+    /// state, a snapshot or evidence.
+    fn carry_out_awaited(&mut self) -> Result<Progress, End> {
         let must_stop = |replica: &Replica| {
             replica.is_about_to_send_state()
-                || is_awaited && !replica.is_leader() && replica.is_about_to_execute()
+                || !replica.is_leader() && replica.is_about_to_execute()
         };
         loop {
             match self.replica.poll_effect_while(|replica| !must_stop(replica)) {
@@ -127,7 +106,7 @@ impl ChainDriver {
                     self.left_effect = Some(effect);
                     return Ok(Progress::Busy);
                 }
-                Some(effect @ Effect::Reply { .. }) if is_awaited => {
+                Some(effect @ Effect::Reply { .. }) => {
                     self.carry_out(effect)?;
                     return Ok(Progress::Busy);
                 }

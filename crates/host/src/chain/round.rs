@@ -9,44 +9,54 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::task::yield_now;
 
-use super::driver::End;
+use super::driver::{ChainDriver, End};
 use super::shared_chain::SharedChain;
 use crate::storage::log::SLOW_SYNC_INLINE;
 
-/// The chains of a node whose inline runs have work left.
+/// The chains of a node whose inline runs have stopped at a log write.
 #[derive(Default)]
 pub struct Round(Mutex<Vec<Arc<SharedChain>>>);
 
 impl Round {
-    /// Returns whether this begins a new round, which the caller must [run](Self::run).
-    pub(super) fn join(&self, chain: Arc<SharedChain>) -> bool {
-        let mut chains = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        chains.push(chain);
-        chains.len() == 1
+    /// Returns whether a round will go on with the chain. A leader begins none: on an idle node its
+    /// own thread writes the log, so that the network thread stays free for the followers' answers.
+    pub(super) fn join(chain: &Arc<SharedChain>, driver: &ChainDriver) -> bool {
+        let round = &driver.outputs.round;
+        let mut chains = round.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if driver.left_write().is_none() || chains.is_empty() && driver.replica.is_leader() {
+            return false;
+        }
+        if chains.is_empty() {
+            driver.outputs.network.spawn(Arc::clone(round).run());
+        }
+        chains.push(Arc::clone(chain));
+        true
     }
 
-    pub(super) async fn run(self: Arc<Self>) {
+    async fn run(self: Arc<Self>) {
         // Each yield lets the runtime send the queued frames and read the arrived ones.
         yield_now().await;
         let chains = take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        if sync(&chains) {
-            yield_now().await;
-        }
-        chains.iter().for_each(|chain| chain.finish_inline());
+        sync(&chains);
+        yield_now().await;
+        chains.iter().for_each(|chain| chain.wake_if_needed());
     }
 }
 
-/// Returns whether it wrote to the log.
-fn sync(chains: &[Arc<SharedChain>]) -> bool {
+fn sync(chains: &[Arc<SharedChain>]) {
     let mut guards: Vec<_> = chains.iter().filter_map(|chain| chain.try_lock()).collect();
-    let drivers = guards.iter_mut().filter_map(|guard| guard.as_mut());
-    let (drivers, writes): (Vec<_>, Vec<_>) = drivers
-        .filter_map(|driver| driver.left_write().map(|(number, write)| ((driver, number), write)))
-        .unzip();
-    let Some((first, _)) = drivers.first() else { return false };
+    let (mut drivers, mut writes) = (Vec::new(), Vec::new());
+    for driver in guards.iter_mut().filter_map(|guard| guard.as_mut()) {
+        if let Some((number, write)) = driver.left_write() {
+            writes.push(write.clone());
+            drivers.push((driver, number));
+        }
+    }
+    let Some((first, _)) = drivers.first() else { return };
     match first.outputs.log.try_write(writes, SLOW_SYNC_INLINE) {
         Ok(None) => drivers.into_iter().for_each(|(driver, number)| driver.confirm_inline(number)),
-        Ok(Some(_)) => return false,
+        // The log is busy or slow, so the chains' threads take over.
+        Ok(Some(_)) => {}
         Err(fault) => {
             let mut end = Some(End::Storage(fault));
             for (driver, _) in drivers {
@@ -54,5 +64,4 @@ fn sync(chains: &[Arc<SharedChain>]) -> bool {
             }
         }
     }
-    true
 }

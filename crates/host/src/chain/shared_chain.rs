@@ -9,7 +9,7 @@
 //!
 //! An inline run goes only as far as others wait for it: until a leader's entry is on its way to
 //! the followers, or until the callers have their receipts. A [round](super::round) then writes the
-//! log and does the rest, or wakes the chain's thread if that could take long.
+//! log, and the chain's thread does the rest.
 //!
 //! The reason is latency. Waking a thread takes half as long as a sync of the log. Without inline
 //! runs a single payment wakes six threads on its way through a leader and its followers.
@@ -21,6 +21,7 @@ use crossbeam_channel::{Receiver, Select, Sender, TrySendError, bounded};
 
 use super::driver::{ChainDriver, ChainFault, End, Queues};
 use super::input::{PeerInput, Request};
+use super::round::Round;
 use crate::node::stop::StopState;
 
 /// An input that may run inline.
@@ -96,17 +97,15 @@ impl SharedChain {
             return Some(input);
         };
         driver.run_inline(input);
-        if driver.has_work_left() && driver.outputs.round.join(Arc::clone(self)) {
-            driver.outputs.network.spawn(Arc::clone(&driver.outputs.round).run());
+        if driver.has_work_left() && !Round::join(self, driver) {
+            drop(guard);
+            self.wake();
         }
         None
     }
 
-    /// Does the work that an inline run has left, or wakes the chain's thread for it.
-    pub(super) fn finish_inline(&self) {
-        let is_done =
-            self.try_lock().is_some_and(|mut it| it.as_mut().is_none_or(ChainDriver::try_finish));
-        if !is_done {
+    pub(super) fn wake_if_needed(&self) {
+        if self.try_lock().is_none_or(|it| it.as_ref().is_some_and(ChainDriver::has_work_left)) {
             self.wake();
         }
     }
