@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
+use prefetch_index::prefetch_index;
 use tributary_chain::merkle::{DenseTree, TreeCommitment};
 use tributary_types::codec::{Decode, Encode, encode_list};
 use tributary_types::{AccountClass, Domain, Hash, InstitutionId, TimeMs};
@@ -26,6 +27,8 @@ use crate::state::parts::{InvalidPage, Pages};
 /// Single rows are never proved, so several share a leaf. That saves memory and hashing.
 const ROWS_PER_LEAF: u32 = 8;
 const ROWS_PER_PAGE: u32 = 512;
+/// Scattered leaves are prefetched this many steps before their use.
+const LEAVES_AHEAD: usize = 4;
 
 pub(crate) trait Entry: Encode + Decode + Clone + PartialEq {
     type Key: TableKey;
@@ -201,6 +204,24 @@ impl<E: Entry> ExpiringTable<E> {
         Some(entry)
     }
 
+    /// Removes the entries of scattered rows. Each removal reads the other rows of its leaf too.
+    pub(crate) fn free_rows(&mut self, numbers: &[u32]) {
+        for (at, number) in numbers.iter().enumerate() {
+            if let Some(later) = numbers.get(at + LEAVES_AHEAD) {
+                self.prefetch_leaf(later / ROWS_PER_LEAF);
+                self.by_time.prefetch(*later);
+            }
+            self.take(*number);
+        }
+    }
+
+    fn prefetch_leaf(&self, leaf: u32) {
+        // A row can end in the cache line in which the next one begins.
+        for row in 0..=ROWS_PER_LEAF {
+            prefetch_index(self.rows.as_slice(), (leaf * ROWS_PER_LEAF + row) as usize);
+        }
+    }
+
     /// The entry that expires next.
     pub(crate) fn first(&self) -> Option<&E> {
         self.rows[self.by_time.first()?.1 as usize].as_ref()
@@ -283,7 +304,10 @@ impl<E: Entry> ExpiringTable<E> {
     pub(crate) fn commit(&mut self) -> TreeCommitment {
         let touched = self.touched_leaves.take_sorted();
         let mut leaves = Leaves::new(Domain::Entries, touched.len());
-        for leaf in &touched {
+        for (at, leaf) in touched.iter().enumerate() {
+            if let Some(later) = touched.get(at + LEAVES_AHEAD) {
+                self.prefetch_leaf(*later);
+            }
             leaves.push(|out| self.encode_leaf(*leaf, out));
         }
         self.tree.set_each(&touched, &leaves.finish());

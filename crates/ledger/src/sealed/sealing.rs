@@ -117,9 +117,7 @@ impl<E: Record> Sealer<'_, E> {
     /// Returns false if there are none.
     fn seal(&mut self, rows: &[u32], entries: &[E]) -> bool {
         self.log.append(entries, self.height);
-        for row in rows {
-            self.table.take(*row);
-        }
+        self.table.free_rows(rows);
         !entries.is_empty()
     }
 

@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use prefetch_index::prefetch_index;
 use tributary_types::TimeMs;
 
 use super::Entry;
@@ -45,6 +46,13 @@ impl ByTime {
                 return;
             }
             level[at] = rank;
+        }
+    }
+
+    /// Prefetches the lowest node above a row.
+    pub(super) fn prefetch(&self, number: u32) {
+        if let Some(level) = self.levels.first() {
+            prefetch_index(level.as_slice(), number as usize / CHILDREN);
         }
     }
 
