@@ -74,8 +74,7 @@ pub const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// With more single payments than this in flight, a payment waits briefly to share a request with others.
 pub const JOIN_ABOVE: usize = 4;
-/// It waits at most this long, plus [`JOIN_TIME_EACH`] for each payment in flight, up to [`JOIN_TIME_MAX`].
-pub const JOIN_TIME_BASE: Duration = Duration::from_millis(4);
+/// Each payment in flight lengthens the longest wait by this much, up to [`JOIN_TIME_MAX`].
 pub const JOIN_TIME_EACH: Duration = Duration::from_micros(50);
 pub const JOIN_TIME_MAX: Duration = Duration::from_millis(20);
 

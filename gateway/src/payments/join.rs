@@ -15,6 +15,7 @@ use tributary_client::{
     ChainId, Client, ItemError, ItemFailure, OnNoHeadroom, OutcomeCode, Request, ResultWithCause,
 };
 
+pub use self::groups::Arrival;
 use self::groups::{Groups, Ticket};
 
 /// Collects payments into groups, and submits those.
@@ -31,10 +32,11 @@ impl Joiner {
         &self,
         client: &Client,
         item: Request,
+        arrival: Arrival,
     ) -> impl Future<Output = ResultWithCause> + use<> {
         let key = (client.chain_for(item.payment()), client.deadline(), item.has_terms());
         let (sender, result) = oneshot::channel();
-        let ticket = self.groups().add(key, (item, sender));
+        let ticket = self.groups().add(key, (item, sender), arrival, Instant::now());
         if let Some(ticket) = ticket {
             tokio::spawn(self.clone().send(client.clone(), key, ticket));
         }
@@ -46,22 +48,22 @@ impl Joiner {
         }
     }
 
-    async fn send(self, client: Client, key: GroupKey, Ticket { turn, wait_max }: Ticket) {
+    async fn send(self, client: Client, key: GroupKey, Ticket { released, wait_max }: Ticket) {
         // The group goes in either case.
-        _ = timeout(wait_max, turn).await;
+        _ = timeout(wait_max, released).await;
         let (items, senders): (Vec<_>, Vec<_>) = self.groups().take(&key).into_iter().unzip();
         let (began, impatient) = (Instant::now(), client.on_no_headroom(OnNoHeadroom::Return));
         let results = {
             let mut results = pin!(impatient.submit_with_causes(&items));
-            // A stalled or distant chain must not keep the turn.
+            // A stalled or distant chain must not hold up the next round.
             let in_time = timeout(wait_max, &mut results).await;
-            self.groups().end_turn(items.len(), in_time.is_ok());
+            self.groups().leave_round();
             match in_time {
                 Ok(results) => results,
                 Err(_) => results.await,
             }
         };
-        self.groups().answered(items.len());
+        self.groups().answered(items.len(), began, Instant::now());
         answer(&client, began, items.into_iter().zip(senders).zip(results)).await;
     }
 

@@ -21,7 +21,8 @@ use crate::access::caller::Caller;
 use crate::accounts::names::Names;
 use crate::accounts::parties::Side;
 use crate::api::Api;
-use crate::limits::{FLOAT_WAIT_MAX, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::limits::{FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::payments::join::Arrival;
 use crate::payments::payment::Payment;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
@@ -160,7 +161,9 @@ impl Submission {
         let terms = self.request.terms();
         let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
         let result = if may_join {
-            api.joiner.submit(&client, self.request.clone()).await
+            let is_gathered = self.texts.is_some() && running.count > JOIN_ABOVE;
+            let arrival = if is_gathered { Arrival::InBurst } else { Arrival::Alone };
+            api.joiner.submit(&client, self.request.clone(), arrival).await
         } else {
             Box::pin(submit(&client, &self.request, deadline, FLOAT_WAIT_MAX, WAIT_MIN)).await
         };

@@ -1,114 +1,189 @@
 //! Decides when a group of single payments is sent.
 //!
-//! Groups take turns, so that each grows while another is in flight. Callers that were just answered
-//! usually pay again, so the next turn waits for them. No wait is longer than [`Ticket::wait_max`], and
-//! under light load there is none.
+//! Under load the groups of all chains go in rounds, so that blocks are larger and nodes sync them
+//! together. A round begins when the previous one is answered, and as many payments have arrived since:
+//! callers with a pool of connections pay again at once. [`Ticket::wait_max`] bounds every wait.
 
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::limits::{JOIN_ABOVE, JOIN_TIME_BASE, JOIN_TIME_EACH, JOIN_TIME_MAX};
+use crate::limits::{JOIN_ABOVE, JOIN_TIME_EACH, JOIN_TIME_MAX};
 
-/// Groups in flight at a time, unless one has waited too long.
-const TURNS: usize = 1;
-/// The share of a group's callers that the next turn waits for.
-const AWAITED_PERCENT: usize = 100;
+/// A group waits at most so many of the cluster's quickest answers for its round.
+const WAIT_LATENCIES: u32 = 3;
+/// A slower cluster is probably distant. Its router pipelines batches, which rounds would prevent.
+const ROUND_LATENCY_MAX: Duration = Duration::from_millis(8);
+/// How long the payments of one database commit take to arrive.
+const BURST_TIME: Duration = Duration::from_micros(300);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Arrival {
+    Alone,
+    /// The commit of their texts has gathered several payments, so they wait for no round.
+    InBurst,
+}
 
 pub struct Groups<K, T> {
-    /// Oldest first.
     open: Vec<Group<K, T>>,
-    turns_taken: usize,
+    /// Groups of the present round that are neither answered nor overdue.
+    in_round: usize,
     /// Payments that wait or were sent.
     in_flight: usize,
-    /// How many answered callers the next turn waits for, and until when.
-    awaited: (usize, Instant),
+    /// How many more payments the next round waits for.
+    expected: usize,
+    expected_until: Option<Instant>,
+    /// About the shortest of the recent latencies.
+    latency: Option<Duration>,
 }
 
 struct Group<K, T> {
     key: K,
     members: Vec<T>,
-    /// `None` once it has its turn.
-    turn: Option<oneshot::Sender<()>>,
+    arrival: Arrival,
+    /// `None` once it is in a round.
+    release: Option<oneshot::Sender<()>>,
 }
 
 /// Tells the task of a new group when to [take](Groups::take) it.
 pub struct Ticket {
-    pub turn: oneshot::Receiver<()>,
-    /// Bounds the wait for the turn, and the turn itself.
+    pub released: oneshot::Receiver<()>,
+    /// Bounds the wait for a round, and how long the group then holds up the next one.
     pub wait_max: Duration,
 }
 
 impl<K, T> Default for Groups<K, T> {
     fn default() -> Self {
-        Self { open: Vec::new(), turns_taken: 0, in_flight: 0, awaited: (0, Instant::now()) }
+        let (open, in_round, in_flight, expected, expected_until, latency) = Default::default();
+        Self { open, in_round, in_flight, expected, expected_until, latency }
     }
 }
 
 impl<K: PartialEq, T> Groups<K, T> {
     /// Returns a ticket if the member opens a group.
-    pub fn add(&mut self, key: K, member: T) -> Option<Ticket> {
+    pub fn add(&mut self, key: K, member: T, arrival: Arrival, now: Instant) -> Option<Ticket> {
         self.in_flight += 1;
-        self.awaited.0 = self.awaited.0.saturating_sub(1);
-        if Instant::now() >= self.awaited.1 {
-            self.awaited.0 = 0;
-        }
+        let is_expected = self.expected_until > Some(now);
+        self.expected = if is_expected { self.expected.saturating_sub(1) } else { 0 };
         let mut ticket = None;
         if let Some(group) = self.open.iter_mut().find(|it| it.key == key) {
             group.members.push(member);
         } else {
-            let (sender, turn) = oneshot::channel();
-            self.open.push(Group { key, members: vec![member], turn: Some(sender) });
-            ticket = Some(Ticket { turn, wait_max: self.wait_max() });
+            let (release, released) = oneshot::channel();
+            self.open.push(Group { key, members: vec![member], arrival, release: Some(release) });
+            let wait_max = if arrival == Arrival::InBurst { BURST_TIME } else { self.wait_max() };
+            ticket = Some(Ticket { released, wait_max });
         }
-        self.give_turns();
+        self.release_if_due();
         ticket
     }
 
-    /// Closes a group. [`Self::end_turn`] and [`Self::answered`] must follow.
+    /// Closes a group. [`Self::answered`] must follow, and before it [`Self::leave_round`].
     pub fn take(&mut self, key: &K) -> Vec<T> {
         let place = self.open.iter().position(|it| it.key == *key);
         let group = self.open.remove(place.expect("only a ticket's holder takes its group"));
-        if group.turn.is_some() {
-            self.turns_taken += 1;
-            self.awaited.0 = 0;
+        if group.release.is_some() {
+            self.in_round += 1;
+            self.release();
         }
         group.members
     }
 
-    pub fn end_turn(&mut self, members: usize, is_answered: bool) {
-        self.turns_taken -= 1;
-        if is_answered {
-            let until = Instant::now() + self.wait_max();
-            self.awaited = (self.awaited.0 + members * AWAITED_PERCENT / 100, until);
+    /// A group is answered or overdue.
+    pub const fn leave_round(&mut self) {
+        self.in_round -= 1;
+    }
+
+    pub fn answered(&mut self, members: usize, sent: Instant, now: Instant) {
+        let took = now - sent;
+        self.latency = Some(self.latency.map_or(took, |known| took.min(known + known / 8)));
+        self.in_flight -= members;
+        self.expected += members;
+        self.expected_until = Some(now + self.wait_max());
+        self.release_if_due();
+    }
+
+    fn release_if_due(&mut self) {
+        if self.callers() <= JOIN_ABOVE || (self.in_round, self.expected) == (0, 0) {
+            self.release();
         }
     }
 
-    pub fn answered(&mut self, members: usize) {
-        self.in_flight -= members;
-        self.give_turns();
-    }
-
-    fn give_turns(&mut self) {
-        let free = match self.awaited.0 {
-            _ if self.callers() <= JOIN_ABOVE => usize::MAX,
-            0 => TURNS.saturating_sub(self.turns_taken),
-            _ => 0,
-        };
-        for turn in self.open.iter_mut().filter_map(|it| it.turn.take()).take(free) {
-            self.turns_taken += 1;
+    fn release(&mut self) {
+        let groups = self.open.iter_mut().filter(|it| it.arrival == Arrival::Alone);
+        for release in groups.filter_map(|it| it.release.take()) {
+            self.in_round += 1;
             // Its wait may just have timed out.
-            _ = turn.send(());
+            _ = release.send(());
+        }
+        if self.callers() > JOIN_ABOVE {
+            self.expected = 0;
         }
     }
 
     const fn callers(&self) -> usize {
-        self.in_flight + self.awaited.0
+        self.in_flight + self.expected
     }
 
     fn wait_max(&self) -> Duration {
         let callers = u32::try_from(self.callers()).unwrap_or(u32::MAX);
-        (JOIN_TIME_BASE + JOIN_TIME_EACH * callers).min(JOIN_TIME_MAX)
+        let latency = self.latency.filter(|it| *it <= ROUND_LATENCY_MAX).unwrap_or_default();
+        (latency * WAIT_LATENCIES + JOIN_TIME_EACH * callers).min(JOIN_TIME_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+
+    use super::*;
+
+    const LATENCY: Duration = Duration::from_millis(1);
+
+    /// Each caller pays again when it is answered, on three chains in turn. No wait times out.
+    fn payments_in_300_groups(callers: usize) -> usize {
+        let (mut groups, start) = (Groups::default(), Instant::now());
+        let (mut waiting, mut sent, mut paid) = (Vec::new(), VecDeque::new(), 0);
+        let mut answered = callers;
+        for _ in 0..300 {
+            for _ in 0..answered {
+                paid += 1;
+                let ticket = groups.add(paid % 3, (), Arrival::Alone, start);
+                waiting.extend(ticket.map(|it| (paid % 3, it.released)));
+                for (chain, _) in waiting.extract_if(.., |it| it.1.try_recv().is_ok()) {
+                    sent.push_back(groups.take(&chain).len());
+                }
+            }
+            answered = sent.pop_front().expect("callers wait only for a group in flight");
+            groups.leave_round();
+            groups.answered(answered, start, start + LATENCY);
+        }
+        paid
+    }
+
+    #[test]
+    fn many_callers_share_one_request_for_each_chain_and_few_do_not_wait() {
+        assert_eq!(payments_in_300_groups(1), 300);
+        assert_eq!(payments_in_300_groups(JOIN_ABOVE), 299 + JOIN_ABOVE);
+        for callers in [8, 64] {
+            assert!(payments_in_300_groups(callers) >= 98 * callers, "{callers}");
+        }
+    }
+
+    #[test]
+    fn nobody_waits_long_for_callers_that_left_or_for_a_distant_cluster() {
+        let next = |took, pause| {
+            let (mut groups, start) = (Groups::default(), Instant::now());
+            (0..10).for_each(|_| drop(groups.add(0, (), Arrival::Alone, start)));
+            let members = groups.take(&0).len();
+            groups.leave_round();
+            groups.answered(members, start, start + took);
+            let mut ticket = groups.add(0, (), Arrival::Alone, start + took + pause).unwrap();
+            ticket.released.try_recv().is_err().then_some(ticket.wait_max)
+        };
+        assert_eq!(next(LATENCY, Duration::ZERO), Some(3 * LATENCY + 10 * JOIN_TIME_EACH));
+        assert_eq!(next(LATENCY, 4 * LATENCY), None);
+        assert_eq!(next(40 * LATENCY, Duration::ZERO), Some(10 * JOIN_TIME_EACH));
     }
 }
