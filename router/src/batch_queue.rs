@@ -76,7 +76,7 @@ impl Signer {
 #[derive(Debug)]
 pub struct BatchQueue {
     parts: mpsc::Sender<QueuedPart>,
-    capacity: Arc<Capacity>,
+    pub(crate) capacity: Arc<Capacity>,
 }
 
 /// The task of a batch queue: builds batches of the queued parts and sends them to the chain.

@@ -62,6 +62,12 @@ impl Capacity {
         self.waiting().items + self.items_max.saturating_sub(self.free.available_permits())
     }
 
+    /// [`Self::taken`], and how many items it admits. A stalled queue admits no waiters.
+    pub fn usage(&self) -> (usize, usize) {
+        let is_stalled = self.waiting().stalled_items.is_some();
+        (self.taken(), self.items_max + if is_stalled { 0 } else { WAITING_ITEMS_MAX })
+    }
+
     /// Calls `start` when the items fit or their wait ends, in the order of the calls. It runs under
     /// a lock, so it must not use this capacity.
     ///
@@ -170,6 +176,7 @@ mod tests {
             }
             drop(capacity.acquire(1).await.unwrap());
             assert!(request(&capacity, 2).is_none());
+            assert_eq!(capacity.usage(), (FULL - 1, FULL), "the limit's alert sees it full");
         }
     }
 }

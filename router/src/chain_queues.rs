@@ -10,7 +10,7 @@ use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
 
 use crate::batch_queue::{BatchQueue, BatchSender, Signer};
-use crate::capacity::{Capacity, WAITING_ITEMS_MAX};
+use crate::capacity::Capacity;
 use crate::chain_client::ChainClient;
 use crate::settings::RouterLimits;
 
@@ -22,7 +22,6 @@ pub struct ChainQueues {
     reserved: Option<BatchQueue>,
     /// Limits the items of forwarded batches in flight.
     forward_capacity: Arc<Capacity>,
-    items_max: usize,
 }
 
 impl ChainQueues {
@@ -42,7 +41,7 @@ impl ChainQueues {
             (0..=limits.queues_per_chain.get()).filter_map(batch_queue).unzip();
         let reserved = queues.pop();
         let forward_capacity = Capacity::new(items_max as usize);
-        (Self { chain, queues, reserved, forward_capacity, items_max: items_max as usize }, tasks)
+        (Self { chain, queues, reserved, forward_capacity }, tasks)
     }
 
     #[must_use]
@@ -72,11 +71,12 @@ impl ChainQueues {
     /// Reports the usage of the fullest queue, and of the capacity for forwarded batches.
     #[must_use]
     pub fn limits(&self) -> [LimitUse; 2] {
-        let queued = self.all_queues().map(BatchQueue::items).max().unwrap_or(0);
-        let items_max = self.items_max + WAITING_ITEMS_MAX;
+        let forwarded = self.forward_capacity.usage();
+        let queues = self.all_queues().map(|it| it.capacity.usage());
+        let fullest = queues.min_by_key(|(taken, max)| max.saturating_sub(*taken));
         [
-            Limit::ROUTER_QUEUE.of((queued, items_max)),
-            Limit::ROUTER_FORWARDED.of((self.forward_capacity.taken(), items_max)),
+            Limit::ROUTER_QUEUE.of(fullest.unwrap_or((0, forwarded.1))),
+            Limit::ROUTER_FORWARDED.of(forwarded),
         ]
     }
 
