@@ -48,7 +48,7 @@ impl MixedLoad {
 
     async fn proved_refund(&self, client: &Client, item: &Item) -> Result<Request, ItemError> {
         let Step::Refund(paid) = item.step else { unreachable!("the part has only refunds") };
-        match client.refundable(paid, Some(item.payment.debit)).await {
+        match client.refundable_without_sum(paid, Some(item.payment.debit)).await {
             Ok(found) => Ok(self.identified(found.refund(item.payment.amount, None), item)),
             Err(LookupError::Ask(error @ AskError::Unreachable { .. })) => {
                 let last = error.to_string();
