@@ -16,7 +16,10 @@ const OWNERS: [(&str, &[&str]); 12] = [
     ("object_store", &["tributary-objects"]),
     ("reqwest", &["tributary-objects"]),
     ("rustls", &["tributary-transport", "tributary-objects"]),
-    ("tokio-rustls", &["tributary-database", "tributary-gateway", "tributary-tests"]),
+    (
+        "tokio-rustls",
+        &["tributary-database", "tributary-gateway", "tributary-loadtest", "tributary-tests"],
+    ),
     ("rcgen", &["tributary-transport"]),
     ("raft", &["tributary-replica", "tributary-storage"]),
     ("protobuf", &["tributary-replica", "tributary-storage"]),
