@@ -32,8 +32,7 @@ impl Submission<'_> {
         let (document, sent) = (self.options.document.fingerprint()?, self.texts()?);
         let timeout = self.options.timeout;
         let deadline = Instant::now() + timeout;
-        let stopped = stop_signal()?;
-        tokio::pin!(stopped);
+        let mut stopped = std::pin::pin!(stop_signal()?);
         let id = self.order.is_none().then(|| self.options.id.unwrap_or_else(new_payment_id));
         let preparing = async {
             // A little less than all the time, so that a cluster that is down is named as the cause.
