@@ -24,6 +24,18 @@ fn every_replica_gets_a_certificate_of_the_last_header() {
     }
 }
 
+#[test]
+fn a_small_block_costs_one_write_on_each_replica_and_few_messages() {
+    let mut cluster = Cluster::new(3, 6);
+    cluster.network.delay_ms_max = 1;
+    cluster.commit(1);
+    cluster.settle();
+    (cluster.tap, cluster.log_writes) = (Some(Vec::new()), 0);
+    (2..102).for_each(|number| cluster.commit(number));
+    let (writes, messages) = (cluster.log_writes, cluster.tap.unwrap().len());
+    assert!(writes <= 300 && messages <= 400, "{writes} writes, {messages} messages");
+}
+
 /// The votes that all replicas send during `act`, by height.
 fn votes_sent(cluster: &mut Cluster, act: impl FnOnce(&mut Cluster)) -> Vec<u64> {
     cluster.tap = Some(Vec::new());

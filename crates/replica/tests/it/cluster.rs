@@ -82,6 +82,7 @@ pub struct Cluster {
     pub fetch_ms: u64,
     pub fetches: u32,
     pub refused_fetches: u32,
+    pub log_writes: u64,
     /// If set, records every sent message: from, to, bytes.
     pub tap: Option<Vec<(u16, u16, Vec<u8>)>>,
     pub filter: Option<Filter>,
@@ -126,6 +127,7 @@ impl Cluster {
             fetch_ms: 20,
             fetches: 0,
             refused_fetches: 0,
+            log_writes: 0,
             tap: None,
             filter: None,
             liars: BTreeSet::new(),

@@ -110,6 +110,7 @@ impl Cluster {
         {
             match effect {
                 Effect::Persist(number, write) => {
+                    self.log_writes += 1;
                     self.node(validator).disk.write(number, write);
                     let delay_ms = 1 + self.draw(SYNC_MS_MAX);
                     self.after(delay_ms, validator, Event::Synced { number });
