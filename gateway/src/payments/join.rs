@@ -6,6 +6,7 @@
 mod groups;
 
 use std::pin::pin;
+use std::slice::{from_mut, from_ref};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -51,10 +52,13 @@ impl Joiner {
     async fn send(self, client: Client, key: GroupKey, Ticket { released, wait_max }: Ticket) {
         // The group goes in either case.
         _ = timeout(wait_max, released).await;
-        let (items, senders): (Vec<_>, Vec<_>) = self.groups().take(&key).into_iter().unzip();
-        let (began, impatient) = (Instant::now(), client.on_no_headroom(OnNoHeadroom::Return));
+        let (items, mut senders): (Vec<_>, Vec<_>) = self.groups().take(&key).into_iter().unzip();
+        // Only a lone payment may wait for clearing headroom here.
+        let impatient = (items.len() > 1).then(|| client.on_no_headroom(OnNoHeadroom::Return));
+        let began = Instant::now();
         let results = {
-            let mut results = pin!(impatient.submit_with_causes(&items));
+            let sender = impatient.as_ref().unwrap_or(&client);
+            let mut results = pin!(submit_while_awaited(sender, &items, &mut senders));
             // A stalled or distant chain must not hold up the next round.
             let in_time = timeout(wait_max, &mut results).await;
             self.groups().leave_round();
@@ -64,7 +68,16 @@ impl Joiner {
             }
         };
         self.groups().answered(items.len(), began, Instant::now());
-        answer(&client, began, items.into_iter().zip(senders).zip(results)).await;
+        for ((item, sender), result) in items.into_iter().zip(senders).zip(results) {
+            let code = result.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));
+            if code == Some(OutcomeCode::NoHeadroom) && impatient.is_some() {
+                let left = client.deadline().saturating_sub(began.elapsed());
+                tokio::spawn(wait_for_headroom(client.with_deadline(left), (item, sender), result));
+            } else {
+                // The caller may have left.
+                _ = sender.send(result);
+            }
+        }
     }
 
     fn groups(&self) -> MutexGuard<'_, Groups<GroupKey, Member>> {
@@ -72,31 +85,32 @@ impl Joiner {
     }
 }
 
-/// Payments that lack clearing headroom are retried separately, so that the others do not wait.
-async fn answer(
+/// Stops, with no results, once all callers have left. Their retries would pile up otherwise.
+async fn submit_while_awaited(
     client: &Client,
-    began: Instant,
-    results: impl Iterator<Item = (Member, ResultWithCause)>,
-) {
-    let (mut again, mut waiting) = (Vec::new(), Vec::new());
-    for ((item, sender), result) in results {
-        let code = result.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));
-        if code == Some(OutcomeCode::NoHeadroom) {
-            again.push(item);
-            waiting.push((sender, result.err()));
-        } else {
-            // The caller may have left.
-            _ = sender.send(result);
+    items: &[Request],
+    senders: &mut [oneshot::Sender<ResultWithCause>],
+) -> Vec<ResultWithCause> {
+    let abandoned = async {
+        for sender in senders {
+            sender.closed().await;
         }
+    };
+    tokio::select! {
+        biased;
+        () = abandoned => Vec::new(),
+        results = Box::pin(client.submit_with_causes(items)) => results,
     }
-    if again.is_empty() {
-        return;
-    }
-    let client = client.with_deadline(client.deadline().saturating_sub(began.elapsed()));
-    for ((sender, doubt), result) in
-        waiting.into_iter().zip(Box::pin(client.submit_with_causes(&again)).await)
-    {
-        // If the first attempt may still execute, no error of the second one says otherwise.
-        _ = sender.send(result.map_err(|error| doubt.unwrap_or(error)));
-    }
+}
+
+async fn wait_for_headroom(client: Client, (item, mut sender): Member, first: ResultWithCause) {
+    let results = submit_while_awaited(&client, from_ref(&item), from_mut(&mut sender)).await;
+    let is_unsent =
+        |it: &ItemError| matches!(it, ItemError::Unanswered { may_have_executed: false, .. });
+    _ = sender.send(match results.into_iter().next() {
+        Some(Ok(outcome)) => Ok(outcome),
+        Some(Err(failure)) if first.is_ok() && !is_unsent(&failure.error) => Err(failure),
+        // A refusal stands. And if the first attempt may still execute, no later error says otherwise.
+        _ => first,
+    });
 }
