@@ -156,6 +156,7 @@ impl<'a> Search<'a> {
     /// "not found" would prove nothing. So the block below the window must be here, with a time
     /// before the window. If its time is later, it was fetched after the window was determined.
     fn require_before(&self, height: BlockHeight, time: TimeMs) -> Result<(), ReadError> {
+        self.require_caller()?;
         let below = BlockHeight::new(height.get().saturating_sub(1));
         if below == BlockHeight::new(0)
             || self.reader.header(below)?.is_some_and(|it| it.time < time)
@@ -168,9 +169,7 @@ impl<'a> Search<'a> {
     /// The outcomes in one block that used up the id. A block with the id is cached, because the caller
     /// reads it next.
     fn look(&self, height: BlockHeight) -> Result<Vec<Hit>, ReadError> {
-        if !(self.is_wanted)() {
-            return Err(ReadError::Abandoned);
-        }
+        self.require_caller()?;
         if let Some(block) = self.reader.cached(height) {
             let hits = self.hits_in(&block);
             if hits.is_empty() {
@@ -185,6 +184,10 @@ impl<'a> Search<'a> {
         let block = Block::decode(&stored)?;
         self.reader.note_ids(height, IdTimes::of(&block));
         Ok(if occurs { self.hits_in(&self.reader.keep(block)) } else { Vec::new() })
+    }
+
+    fn require_caller(&self) -> Result<(), ReadError> {
+        if (self.is_wanted)() { Ok(()) } else { Err(ReadError::Abandoned) }
     }
 
     fn hits_in(&self, block: &Block) -> Vec<Hit> {
