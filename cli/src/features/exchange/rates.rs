@@ -16,8 +16,11 @@ use crate::output::{Format, Rows, cells, print};
 #[derive(Debug, Args)]
 pub struct RatesArguments {
     /// Only the prices for which the payer pays this currency.
-    #[arg(value_parser = parse_currency)]
-    from: Option<AssetCode>,
+    #[arg(value_parser = |word: &str| match word {
+        "list" => Ok(FirstWord::List),
+        code => parse_currency(code).map(FirstWord::Currency),
+    })]
+    from: Option<FirstWord>,
     /// Only those for which the payee gets this one.
     #[arg(value_parser = parse_currency)]
     to: Option<AssetCode>,
@@ -26,15 +29,20 @@ pub struct RatesArguments {
     third: Option<AssetCode>,
 }
 
+/// Release 0.3 had no verb here.
+#[derive(Debug, Clone, Copy)]
+enum FirstWord {
+    List,
+    Currency(AssetCode),
+}
+
 pub async fn run(client: &Client, arguments: &RatesArguments, format: Format) -> Result<()> {
-    let RatesArguments { mut from, mut to, third } = *arguments;
+    let (from, to) = match (arguments.from, arguments.to, arguments.third) {
+        (None | Some(FirstWord::List), from, to) => (from, to),
+        (Some(FirstWord::Currency(from)), to, None) => (Some(from), to),
+        _ => bail!(WrongUsage("give at most two currencies".to_owned())),
+    };
     let assets = client.assets().await?;
-    // `list` is a verb, unless a currency has that code.
-    if from == "LIST".parse().ok() && assets.iter().all(|it| Some(it.code) != from) {
-        (from, to) = (to, third);
-    } else if third.is_some() {
-        bail!(WrongUsage("give at most two currencies".to_owned()));
-    }
     for code in from.into_iter().chain(to) {
         asset(client, code).await?;
     }
