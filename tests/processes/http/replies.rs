@@ -311,7 +311,7 @@ fn both_dry_runs_predict_what_the_ledger_says() {
     {
         let line = format!("refund {paid} {amount} --refunded-before {before} --dry-run");
         cluster.says(&line, 1, &[refusal, "shop ann"]);
-        let request = json!({"payment": paid, "amount": amount, "refunded_before": before});
+        let request = json!({"payment": paid, "amount": amount, "currency": "GBP", "refunded_before": before});
         api.post("/v1/dry-runs/refunds", refusal, &request).is(200, &json!({"refusal": refusal}));
     }
 }
