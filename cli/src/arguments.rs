@@ -40,7 +40,7 @@ use crate::features::compliance::quotas::QuotasCommand;
 use crate::features::compliance::screen::ScreenArguments;
 use crate::features::exchange::dealer::DealerCommand;
 use crate::features::exchange::quote::QuoteArguments;
-use crate::features::exchange::rates::RatesArguments;
+use crate::features::exchange::rates::RatesCommand;
 use crate::features::messages::MessagesCommand;
 use crate::features::records::RecordsCommand;
 use crate::gateway::api::ApiCommand;
@@ -158,7 +158,8 @@ pub enum UserCommand {
     /// of today. Exit codes are as for `pay`.
     Refund(RefundArguments),
     /// List the current exchange rates, best first.
-    Rates(RatesArguments),
+    #[command(subcommand)]
+    Rates(RatesCommand),
     /// Get a firm FX quote. It moves no money.
     ///
     /// The amounts, the path and the expiry go to stderr, and the quote to stdout. So a script can
@@ -239,7 +240,7 @@ pub enum UserCommand {
     /// List the currencies, or add one.
     #[command(subcommand, alias = "asset")]
     Assets(AssetsCommand),
-    /// Issue or revoke TLS client certificates.
+    /// List, issue or revoke TLS certificates.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),
     /// Serve the HTTP API and the dashboard.
@@ -450,6 +451,9 @@ mod tests {
         ("payments list --kind issue", "payments list --kind deposit"),
         ("operations", "operations list"),
         ("rules", "rules show"),
+        ("rates", "rates list"),
+        ("rates gbp", "rates list GBP"),
+        ("rates GBP EUR", "rates show GBP EUR"),
         // Names that look like verbs.
         ("merchant list", "merchants show list"),
         ("merchant show", "merchants show show"),
@@ -533,6 +537,8 @@ mod tests {
             ("help merchants", 0, "merchants [OPTIONS] <COMMAND>"),
             ("holds show --help", 0, "holds show "),
             ("help api keys create", 0, "api-keys create "),
+            ("rates -h", 0, "rates [OPTIONS] <COMMAND>"),
+            ("rates GBP EUR USD", 2, "rates list "),
             ("holds -h", 0, "holds [OPTIONS] <COMMAND>"),
             ("holds c1 --help", 0, "holds list "),
             ("holds capture --help", 0, "holds capture "),

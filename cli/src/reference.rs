@@ -120,6 +120,7 @@ fn old_form(OldForm { old, new, rest }: &OldForm) -> String {
         Rest::Change => "VERB NAME",
         Rest::Options => "",
         Rest::Name => "CUSTOMER",
+        Rest::Currencies => "[FROM] [TO]",
     };
     let [old, new] = [old, new].map(|words| format!("{words} {rest}"));
     format!("| `{}` | `{}` |\n", old.trim_end(), new.trim_end())

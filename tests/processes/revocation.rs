@@ -39,6 +39,7 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
     assert!(denials(&cluster, "router-1", "revoked") > 0);
 
     let shop = Holder::issue(&cluster, "merchant m1");
+    cluster.says("certificates list", 0, &["till institution revoked", "reader merchant valid"]);
     cluster.signal("shard-3", Signal::SIGSTOP);
     let hasty = revoke(&shop.folder, Duration::from_secs(2));
     cluster.says_in_time(&hasty, &["no node has confirmed"], 3, &["shard-3 false"]);
@@ -47,6 +48,7 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
     wait_until("it learns", WAIT, || page(&cluster, "shard-3", "revocations").lines().count() == 2);
 
     cluster.stop();
+    cluster.says("certificates show till", 0, &["till institution unknown", "no node answers"]);
     cluster.start(&[]);
     shop.says("merchant m1", 1, &["is revoked"]);
     cluster.says("pay c1 m1 1.00", 0, &["committed"]);

@@ -1,6 +1,7 @@
-//! `certificates`: makes a CA, and issues and revokes certificates with its key.
+//! `certificates`: makes a CA, and issues, lists and revokes its certificates.
 
 mod issue;
+mod list;
 pub mod revoke;
 
 use std::path::{Path, PathBuf};
@@ -24,6 +25,13 @@ pub struct CertificatesArguments {
 
 #[derive(Debug, Subcommand)]
 enum CertificatesCommand {
+    /// List the certificates that the CA has issued: valid, expired or revoked.
+    List,
+    /// Show one certificate. JSON and CSV also have its identity and its key's fingerprint.
+    Show {
+        /// Its holder's name, or its file in `list` if that name has several.
+        name: String,
+    },
     /// Make a CA of your own institution, for `charter add-ca` or `charter admit`.
     NewCa {
         /// The institution's name, for people.
@@ -44,6 +52,8 @@ pub async fn run(root: &Path, arguments: CertificatesArguments, format: Format) 
     let ca = arguments.ca.unwrap_or_else(|| layout.ca());
     let authority = || Issuer::load(ca.clone()).map(|issuer| issuer.authority);
     match arguments.command {
+        CertificatesCommand::List => list::run(&layout, &ca, None, format).await,
+        CertificatesCommand::Show { name } => list::run(&layout, &ca, Some(name), format).await,
         CertificatesCommand::NewCa { name } => {
             let is_free = !ca.join(CA).exists() && !ca.join(CA_KEY).exists();
             ensure!(is_free, "{} has a CA already: give another directory by --ca", ca.display());

@@ -112,6 +112,16 @@ pub fn keep_copy(ca: &Path, identity: &Identity, certificate: &str) -> anyhow::R
     Ok(path)
 }
 
+/// The files that [`keep_copy`] has written, by holder and then by age.
+pub fn copies(ca: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let directory = ca.join("issued");
+    let entries = fs::read_dir(&directory)
+        .with_context(|| format!("cannot read {}: see --ca", directory.display()))?;
+    let mut paths = entries.map(|it| it.map(|it| it.path())).collect::<Result<Vec<_>, _>>()?;
+    paths.sort();
+    Ok(paths)
+}
+
 pub fn process_identities(topology: &Topology) -> Vec<Identity> {
     let of = |process: Process| {
         let role = match process.role {

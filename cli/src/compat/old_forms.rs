@@ -23,6 +23,8 @@ pub enum Rest {
     Options,
     /// One name, and nothing else.
     Name,
+    /// Currency codes, or nothing. No verb is a valid code.
+    Currencies,
 }
 
 /// The first form that fits applies.
@@ -48,6 +50,7 @@ pub const OLD_FORMS: &[OldForm] = &[
     OldForm { old: "chains", new: "chains list", rest: Rest::Options },
     OldForm { old: "operations", new: "operations list", rest: Rest::Options },
     OldForm { old: "rules", new: "rules show", rest: Rest::Options },
+    OldForm { old: "rates", new: "rates list", rest: Rest::Currencies },
     OldForm { old: "accounts", new: "customers", rest: Rest::Any("VERB") },
     OldForm { old: "chain", new: "chains", rest: Rest::Any("VERB") },
     OldForm { old: "validator", new: "validators", rest: Rest::Any("VERB") },
@@ -112,6 +115,9 @@ impl Rest {
             (Self::Name, [name] | [name, "--"]) => !is_option(name),
             (Self::Name, [name, last]) => {
                 asks_for_help(last) && !is_option(name) && !HOLD_VERBS.contains(name)
+            }
+            (Self::Currencies, _) => {
+                !matches!(words, ["list" | "show" | "help" | "--help" | "-h", ..])
             }
             (Self::Change | Self::Name, _) => false,
         }

@@ -13,10 +13,12 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 use thiserror::Error;
 use time::{Duration, OffsetDateTime};
+use tributary_types::TimeMs;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::identity::{Identity, IdentityError};
 use crate::trust::{AuthorityKey, KeyId, Revocation};
+use crate::validity::CertificateFields;
 
 /// The DNS name in every certificate. It only satisfies TLS: the URI identifies the peer, and only
 /// the cluster's CAs are trusted.
@@ -205,6 +207,15 @@ impl CertificateAuthority {
         }
         Ok((Identity::of_certificate(&chain[0])?, Revocation::sign(key, &own, self.issuer.key())?))
     }
+}
+
+/// Reads the holder, key and expiry of a peer's certificate, without verifying it.
+#[must_use]
+pub fn describe(certificate_pem: &str) -> Option<(Identity, KeyId, TimeMs)> {
+    let certificate = CertificateDer::from_pem_slice(certificate_pem.as_bytes()).ok()?;
+    let end = CertificateFields::of(&certificate)?.validity.not_after - OffsetDateTime::UNIX_EPOCH;
+    let expires = TimeMs::new(u64::try_from(end.whole_milliseconds()).ok()?);
+    Some((Identity::of_certificate(&certificate).ok()?, KeyId::of(&certificate)?, expires))
 }
 
 /// A new private key for a certificate, as PEM.

@@ -190,6 +190,7 @@ fn old_files_are_followed(api: &Api, cluster: &Cluster) {
     fs::write(&display, "old@example.com\tOlga Oldfield\n").unwrap();
     cluster.says("accounts open bob --currency GBP", 0, &[]);
     cluster.says("names set bob Robert", 0, &[]);
+    cluster.says("names show bob", 0, &["bob Robert"]);
     import(cluster);
     assert!(fs::read_to_string(&customers).unwrap().contains("\nbob\n"));
     let backup = fs::read_to_string(&display).unwrap();
@@ -199,6 +200,7 @@ fn old_files_are_followed(api: &Api, cluster: &Cluster) {
     assert_eq!(cluster.json(&["accounts", "show", "bob"])["display_name"], Value::Null);
     cluster.says("names erase bob", 0, &[]);
     cluster.says("names erase bob", 1, &["has no display name"]);
+    cluster.says("names show bob", 1, &["has no display name"]);
 }
 
 fn an_erasure_leaves_nothing(api: &Api, cluster: &Cluster) {

@@ -22,6 +22,12 @@ const PAGE_NAMES: usize = 10_000;
 pub enum NamesCommand {
     /// List the display names.
     List,
+    /// Show one account's display name.
+    Show {
+        /// The name of a customer or merchant.
+        #[arg(value_parser = parse_account)]
+        account: AccountName,
+    },
     /// Give an account a display name of any text.
     Set {
         /// The name of a customer or merchant.
@@ -44,6 +50,12 @@ pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<(
     let book = offline_book(root, crate::database::open(root)?)?;
     let shown = match command {
         NamesCommand::List => all(&book).await.context("cannot read the display names")?,
+        NamesCommand::Show { account } => {
+            let mut names = all(&book).await.context("cannot read the display names")?;
+            names.retain(|(name, _)| *name == account);
+            ensure!(!names.is_empty(), "{account} has no display name: see `names list`");
+            names
+        }
         NamesCommand::Set { account, text } => {
             let client = connect(root).await?;
             let mut found = Vec::from_iter(own(&client, AccountClass::User, &account).await?);

@@ -21,7 +21,7 @@ use tributary_transport::{
     Credentials, Endpoint, Expected, NotConfirmed, Revocation, Role, RoleKind,
 };
 
-use crate::cluster::certificates::cas_of_nodes;
+use crate::cluster::certificates::{cas_of_nodes, copies};
 use crate::cluster::files::read;
 use crate::cluster::layout::{Layout, Process, ProcessRole, processes};
 use crate::cluster::status::http_get;
@@ -36,7 +36,7 @@ const CONFIRM_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub struct RevokeArguments {
-    /// The certificate's PEM file. The CA's directory has copies in `issued`.
+    /// The certificate's PEM file. `certificates list` shows the CA's copies.
     certificate: PathBuf,
     /// How long to wait for confirmations.
     #[arg(long, default_value = "5s", value_parser = parse_timeout)]
@@ -98,11 +98,8 @@ pub async fn all_of(
     ca: &Path,
     names: &BTreeSet<String>,
 ) -> Result<usize> {
-    let (mut revocations, copies) = (Vec::new(), ca.join("issued"));
-    for entry in
-        std::fs::read_dir(&copies).with_context(|| format!("cannot read {}", copies.display()))?
-    {
-        let path = entry?.path();
+    let mut revocations = Vec::new();
+    for path in copies(ca)? {
         match authority.revoke(&read(&path)?) {
             Ok((identity, revocation)) if names.contains(&identity.name) => {
                 revocations.push((identity, revocation))

@@ -2,46 +2,33 @@
 
 use std::cmp::Reverse;
 
-use anyhow::{Result, bail};
-use clap::Args;
+use anyhow::Result;
+use clap::Subcommand;
 use serde_json::json;
 use tributary_client::market::Market;
 use tributary_client::{AssetCode, Client};
 use tributary_reports::InstitutionNames;
 
 use crate::accounts::names::{asset, parse_currency};
-use crate::exit::{WrongUsage, tell};
+use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
-#[derive(Debug, Args)]
-pub struct RatesArguments {
-    /// Only the prices for which the payer pays this currency.
-    #[arg(value_parser = |word: &str| match word {
-        "list" => Ok(FirstWord::List),
-        code => parse_currency(code).map(FirstWord::Currency),
-    })]
-    from: Option<FirstWord>,
-    /// Only those for which the payee gets this one.
-    #[arg(value_parser = parse_currency)]
-    to: Option<AssetCode>,
-    /// The last word of `rates list FROM TO`.
-    #[arg(hide = true, value_parser = parse_currency)]
-    third: Option<AssetCode>,
+#[derive(Debug, Subcommand)]
+pub enum RatesCommand {
+    /// List the rates of all FX providers, best first.
+    #[command(visible_alias = "show")]
+    List {
+        /// Only the prices for which the payer pays this currency.
+        #[arg(value_parser = parse_currency)]
+        from: Option<AssetCode>,
+        /// Only those for which the payee gets this one.
+        #[arg(value_parser = parse_currency)]
+        to: Option<AssetCode>,
+    },
 }
 
-/// Release 0.3 had no verb here.
-#[derive(Debug, Clone, Copy)]
-enum FirstWord {
-    List,
-    Currency(AssetCode),
-}
-
-pub async fn run(client: &Client, arguments: &RatesArguments, format: Format) -> Result<()> {
-    let (from, to) = match (arguments.from, arguments.to, arguments.third) {
-        (None | Some(FirstWord::List), from, to) => (from, to),
-        (Some(FirstWord::Currency(from)), to, None) => (Some(from), to),
-        _ => bail!(WrongUsage("give at most two currencies".to_owned())),
-    };
+pub async fn run(client: &Client, command: &RatesCommand, format: Format) -> Result<()> {
+    let RatesCommand::List { from, to } = *command;
     let assets = client.assets().await?;
     for code in from.into_iter().chain(to) {
         asset(client, code).await?;
