@@ -12,6 +12,7 @@ pub mod texts;
 pub mod webhooks;
 pub mod withdrawals;
 
+mod compat;
 mod connection;
 mod copy;
 mod database;

@@ -3,13 +3,12 @@
 //! Only the ledger knows which accounts exist. An account can lack a [`Profile`], and a profile can
 //! lack its account.
 
-mod files;
-mod profile;
+pub(crate) mod profile;
 mod search;
 mod spelling;
-mod store;
+pub(crate) mod store;
 
-pub use files::{FileId, FileProgress, erasure_mark};
+pub use crate::compat::name_files::{FileId, FileProgress, erasure_mark};
 pub use profile::{Change, Erasure, NewName, Profile, ProfileKey, Profiles};
 pub use search::{Filter, ProfilePage};
 pub use spelling::{

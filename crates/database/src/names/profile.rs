@@ -10,7 +10,7 @@ use crate::texts::{Description, Metadata};
 
 /// An account's id with slot 0. So it follows from the name, whichever slot a placement rule chose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ProfileKey(pub(super) AccountId);
+pub struct ProfileKey(pub(crate) AccountId);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Profile {
@@ -30,11 +30,11 @@ pub struct Profile {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Profiles(pub(super) BTreeMap<ProfileKey, Profile>);
+pub struct Profiles(pub(crate) BTreeMap<ProfileKey, Profile>);
 
 /// The numbers are stored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Origin {
+pub(crate) enum Origin {
     /// A file does not say whether a name is a customer's or a merchant's, so both get a profile.
     #[default]
     File = 0,
@@ -88,7 +88,7 @@ impl ProfileKey {
     }
 
     /// The customer and the merchant of this name.
-    pub(super) fn namesakes(self) -> [Self; 2] {
+    pub(crate) fn namesakes(self) -> [Self; 2] {
         [AccountClass::User, AccountClass::Hf].map(|class| Self::with_class(class, self.0))
     }
 
@@ -124,7 +124,7 @@ impl Profile {
     }
 
     /// Fills only what was never set or erased.
-    pub(super) fn add(&mut self, name: AccountName, text: Option<&str>, origin: Origin) {
+    pub(crate) fn add(&mut self, name: AccountName, text: Option<&str>, origin: Origin) {
         self.origin = self.origin.max(origin);
         if self.erased != Some(Erasure::All) {
             self.name = Some(name);
@@ -164,11 +164,11 @@ impl Profiles {
         self.0.get(&ProfileKey::of(account))
     }
 
-    pub(super) fn entry(&mut self, key: ProfileKey) -> &mut Profile {
+    pub(crate) fn entry(&mut self, key: ProfileKey) -> &mut Profile {
         self.0.entry(key).or_default()
     }
 
-    pub(super) fn erase(&mut self, key: ProfileKey, erasure: Erasure) {
+    pub(crate) fn erase(&mut self, key: ProfileKey, erasure: Erasure) {
         let profile = self.entry(key);
         (profile.name_text, profile.display_name) = (None, None);
         profile.erased = profile.erased.max(Some(erasure));

@@ -12,14 +12,14 @@ use crate::texts::pair_hash;
 use crate::{Database, Error, Result};
 
 /// The names of one statement or transaction.
-pub(super) const BATCH_NAMES_MAX: usize = 1_000;
+pub(crate) const BATCH_NAMES_MAX: usize = 1_000;
 pub(super) const SELECT: &str = "SELECT account, name, name_text, display_name, description, \
                                  metadata, sees_customers, origin, erased, id FROM profiles";
 
 /// A transaction over some profiles. It writes those that have changed.
-pub(super) struct Edit {
-    pub(super) transaction: Transaction,
-    pub(super) profiles: Profiles,
+pub(crate) struct Edit {
+    pub(crate) transaction: Transaction,
+    pub(crate) profiles: Profiles,
     before: Profiles,
 }
 
@@ -113,14 +113,14 @@ impl Database {
 }
 
 impl Edit {
-    pub(super) async fn begin(database: &Database, keys: &[ProfileKey]) -> Result<Self> {
+    pub(crate) async fn begin(database: &Database, keys: &[ProfileKey]) -> Result<Self> {
         let mut transaction = database.begin().await?;
         transaction.lock("names").await?;
         let before = parse_all(&transaction.rows(select(keys)).await?)?;
         Ok(Self { transaction, profiles: before.clone(), before })
     }
 
-    pub(super) async fn commit(mut self) -> Result<()> {
+    pub(crate) async fn commit(mut self) -> Result<()> {
         let (mut rows, mut statements) = (Vec::new(), Vec::new());
         for (key, profile) in &self.profiles.0 {
             let before = self.before.0.get(key);
@@ -164,7 +164,7 @@ impl Edit {
 }
 
 /// `keys` is not empty.
-pub(super) fn among(keys: &[ProfileKey]) -> Sql {
+pub(crate) fn among(keys: &[ProfileKey]) -> Sql {
     sql!("account IN (").and_list(keys.iter().map(|key| sql!("?", key.0))).and(sql!(")"))
 }
 

@@ -9,8 +9,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use tributary_types::{AccountClass, AccountId, AccountName, InstitutionId};
 
-use super::profile::{Erasure, Origin, ProfileKey, Profiles};
-use super::store::{BATCH_NAMES_MAX, Edit, among};
+use crate::names::profile::{Erasure, Origin, ProfileKey, Profiles};
+use crate::names::store::{BATCH_NAMES_MAX, Edit, among};
 use crate::sql::{Json, Sql, sql};
 use crate::{Database, Result};
 
