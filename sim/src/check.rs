@@ -51,7 +51,6 @@
 
 mod accounts;
 mod acknowledged;
-mod added_legs;
 mod agreement;
 mod balances;
 mod bounds;
@@ -59,12 +58,10 @@ pub mod broken_link;
 mod callers;
 mod certificates;
 mod channels;
-pub(crate) mod clearing;
 mod concluded;
 mod conservation;
 mod durability;
 mod evidence;
-mod exchanges;
 mod liveness;
 mod model;
 pub(crate) mod names;
@@ -97,6 +94,7 @@ use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
 
 use crate::auditor::Auditor;
 use crate::cluster::Cluster;
+use crate::features::{clearing, compliance, exchange};
 use crate::node::disk::Disk;
 use crate::runtime::prng::Prng;
 use crate::runtime::tally::Tally;
@@ -114,7 +112,7 @@ pub struct Violation {
 
 impl Violation {
     /// Makes a checker's violations in this block.
-    fn at(checker: &'static str, header: &Header) -> impl Fn(String) -> Self {
+    pub(crate) fn at(checker: &'static str, header: &Header) -> impl Fn(String) -> Self {
         let Header { chain, height, .. } = *header;
         move |text| Self { checker, text: format!("chain {chain} height {height}: {text}") }
     }
@@ -139,22 +137,22 @@ pub struct Checks {
     validators: validators::ValidatorChecks,
     once: once::Once,
     accounts: accounts::AccountChecks,
-    added_legs: added_legs::AddedLegs,
-    exchanges: exchanges::Exchanges,
-    order: order::RequestOrder,
-    terms: BTreeMap<ChainId, terms::TermsChecks>,
-    tally: Tally,
+    added_legs: compliance::check::AddedLegs,
+    exchanges: exchange::check::Exchanges,
+    pub(crate) order: order::RequestOrder,
+    pub(crate) terms: BTreeMap<ChainId, terms::TermsChecks>,
+    pub(crate) tally: Tally,
     channels: channels::Channels,
-    clearing: Option<clearing::ClearingChecks>,
+    pub(crate) clearing: Option<clearing::check::ClearingChecks>,
     conservation: conservation::Conservation,
-    predicted: model::Predicted,
+    pub(crate) predicted: model::Predicted,
     balances: balances::Balances,
     acknowledged: acknowledged::Acknowledged,
     concluded: concluded::Concluded,
     bounds: bounds::Bounds,
     proofs: proofs::Proofs,
     state: state::State,
-    time: time::Time,
+    pub(crate) time: time::Time,
     auditor: Auditor,
     signatures: signatures::Signatures,
     suspects: evidence::Suspects,
@@ -179,8 +177,8 @@ impl Checks {
             validators: validators::ValidatorChecks::new(cluster),
             once: once::Once::default(),
             accounts: accounts::AccountChecks::new(cluster),
-            added_legs: added_legs::AddedLegs::default(),
-            exchanges: exchanges::Exchanges::default(),
+            added_legs: compliance::check::AddedLegs::default(),
+            exchanges: exchange::check::Exchanges::default(),
             order: order::RequestOrder::default(),
             terms: cluster.chains.iter().map(|chain| (*chain, terms())).collect(),
             tally: Tally::default(),
@@ -401,11 +399,11 @@ impl Checks {
         self.finish_clearing();
     }
 
-    fn report(&mut self, result: Result<(), Violation>) {
+    pub(crate) fn report(&mut self, result: Result<(), Violation>) {
         self.violation = self.violation.take().or(result.err());
     }
 
-    fn check(&mut self, checker: &'static str, result: Result<(), String>) {
+    pub(crate) fn check(&mut self, checker: &'static str, result: Result<(), String>) {
         if let Err(text) = result {
             self.violate(checker, text);
         }

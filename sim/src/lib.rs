@@ -25,6 +25,7 @@ mod confirmed_reads;
 pub mod context;
 pub mod failures;
 pub mod faults;
+mod features;
 pub mod growth;
 mod idle_reads;
 pub mod model;

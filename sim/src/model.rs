@@ -15,31 +15,28 @@
 //! lying quorums. Other checks cover a lying quorum. In clearing it has no warnings, and no limit on
 //! members, turnovers and the journal. It has no quotas, and no limit on policies, orders and dealers.
 //!
-//! Read [`chain`] first, then [`payments`].
+//! Read [`chain`] first, then [`payments`]. Optional features are in `features/*/model`.
 
 pub mod chain;
 pub mod channel;
-mod charter;
 pub mod choices;
-mod clearing;
 pub mod compare;
-mod compliance;
 mod current_rules;
-mod difference;
+pub(crate) mod difference;
 mod engine;
-mod growth;
+pub(crate) mod growth;
 pub mod holder;
 pub mod ids;
 mod merchants;
-mod operations;
+pub(crate) mod operations;
 mod own_accounts;
-mod payments;
+pub(crate) mod payments;
 mod refunds;
 mod registry;
 pub mod rules;
 mod settlement;
-mod signers;
-mod terms;
+pub(crate) mod signers;
+pub(crate) mod terms;
 mod transfers;
 mod validators;
 
@@ -49,7 +46,7 @@ use std::sync::Arc;
 use tributary_chain::{Body, ValidatorSet};
 use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, PaymentRecord, Receipt, TimeMs};
 
-pub use charter::Authority;
+pub use crate::features::charter::model::Authority;
 pub use difference::Difference;
 pub use rules::Rules;
 
@@ -59,7 +56,7 @@ use difference::expect;
 
 #[derive(Debug, Clone)]
 pub struct Model {
-    chains: BTreeMap<ChainId, Chain>,
+    pub(crate) chains: BTreeMap<ChainId, Chain>,
 }
 
 /// The expected results of one body.

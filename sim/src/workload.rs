@@ -4,19 +4,15 @@
 //! The workload does not predict outcomes. The reference model does.
 
 mod accounts;
-mod charter;
-mod clearing;
-mod customers;
+pub(crate) mod customers;
 mod engine;
-mod exchanges;
 mod mistakes;
 mod operations;
 mod operator;
 mod payments;
 mod placement;
-mod policies;
 mod shape;
-mod terms;
+pub(crate) mod terms;
 mod validators;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -29,6 +25,7 @@ use tributary_types::{
 };
 
 use crate::context::Context;
+use crate::features::{charter, clearing, compliance};
 use crate::orders::{Item, Order, OrderNumber};
 use crate::runtime::prng::{Chance, Prng};
 
@@ -47,37 +44,37 @@ const WITH_TERMS: Chance = Chance::percent(55);
 /// Share of orders that fill and read sealed pages, in a run with sealing.
 const FOR_SEALING: Chance = Chance::percent(75);
 /// Share of orders that are made for policies, in a run with them.
-const FOR_POLICIES: Chance = Chance::percent(30);
+pub(crate) const FOR_POLICIES: Chance = Chance::percent(30);
 /// Share of orders that are exchanges, in a run with them.
 const EXCHANGES: Chance = Chance::percent(55);
 /// Share of orders that concern placement, in a run with growth.
 const PLACEMENT: Chance = Chance::percent(6);
 
 pub struct Workload {
-    client: u16,
-    prng: Prng,
-    directory: Directory,
+    pub(crate) client: u16,
+    pub(crate) prng: Prng,
+    pub(crate) directory: Directory,
     /// The last orders, oldest first.
     recent: Vec<OrderNumber>,
     /// Orders that follow an earlier one, each at the next opportunity.
-    planned: VecDeque<Order>,
+    pub(crate) planned: VecDeque<Order>,
     /// When the operator next changes the rules of each chain.
     rules_due_us: BTreeMap<ChainId, u64>,
     /// When the operator next looks at the shape.
     shape_due_us: u64,
     validators_due_us: u64,
     engine_due_us: u64,
-    dealers_due_us: u64,
-    members: charter::Members,
-    customers: customers::Customers,
-    clearing: clearing::Clearing,
-    officers: policies::Officers,
+    pub(crate) dealers_due_us: u64,
+    pub(crate) members: charter::workload::Members,
+    pub(crate) customers: customers::Customers,
+    pub(crate) clearing: clearing::workload::Clearing,
+    pub(crate) officers: compliance::workload::Officers,
     has_opened: bool,
     has_issued: bool,
 }
 
 /// A kind of order with its weight.
-type OrderKind = (u64, fn(&mut Workload, &mut Context) -> Option<Order>);
+pub(crate) type OrderKind = (u64, fn(&mut Workload, &mut Context) -> Option<Order>);
 
 const ORDER_KINDS: [OrderKind; 19] = [
     (40, Workload::pay_merchant),
@@ -115,10 +112,10 @@ impl Workload {
             validators_due_us: 0,
             engine_due_us: 0,
             dealers_due_us: 0,
-            members: charter::Members::default(),
+            members: charter::workload::Members::default(),
             customers: customers::Customers::new(context),
-            clearing: clearing::Clearing::default(),
-            officers: policies::Officers::default(),
+            clearing: clearing::workload::Clearing::default(),
+            officers: compliance::workload::Officers::default(),
             has_opened: false,
             has_issued: false,
         }
@@ -171,7 +168,11 @@ impl Workload {
         order.or_else(|| self.draw_from(&ORDER_KINDS, context))
     }
 
-    fn draw_from(&mut self, kinds: &[OrderKind], context: &mut Context) -> Option<Order> {
+    pub(crate) fn draw_from(
+        &mut self,
+        kinds: &[OrderKind],
+        context: &mut Context,
+    ) -> Option<Order> {
         let total = kinds.iter().map(|(weight, _)| weight).sum();
         let mut drawn = self.prng.below(total);
         for &(weight, draw_order) in kinds {
@@ -192,7 +193,7 @@ impl Workload {
         number
     }
 
-    fn id(&mut self, context: &Context) -> PaymentId {
+    pub(crate) fn id(&mut self, context: &Context) -> PaymentId {
         PaymentId::new(context.true_time(), self.entropy())
     }
 
@@ -202,7 +203,7 @@ impl Workload {
         entropy
     }
 
-    fn payment(
+    pub(crate) fn payment(
         &mut self,
         context: &Context,
         kind: PaymentKind,
@@ -224,7 +225,7 @@ impl Workload {
 
     /// Makes an order for a payment. It is signed by the owner of the debit account, if there is
     /// one.
-    fn order(&self, context: &Context, payment: &Payment) -> Order {
+    pub(crate) fn order(&self, context: &Context, payment: &Payment) -> Order {
         self.order_as(context, payment, payment.debit.institution())
     }
 
@@ -248,7 +249,7 @@ impl Workload {
 }
 
 /// A random reference: empty, a text, or bytes.
-fn reference(id: PaymentId) -> Reference {
+pub(crate) fn reference(id: PaymentId) -> Reference {
     let bytes = id.to_bytes();
     match bytes.last() {
         Some(last @ 0..64) => Reference::from_text(&format!("invoice {last}")).unwrap_or_default(),

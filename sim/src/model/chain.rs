@@ -15,10 +15,7 @@ use tributary_types::{
 };
 
 use super::channel::{Accepted, Channel, Sent};
-use super::charter::{Authority, Governance};
 use super::choices::Choices;
-use super::clearing::Clearing;
-use super::compliance::{Compliance, Update};
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
 use super::engine::Engine;
@@ -31,98 +28,101 @@ use super::rules::{Rules, VERSION_OF_ADDED_CHAIN};
 use super::settlement::Settlement;
 use super::terms::TermsState;
 use super::validators::Validators;
+use crate::features::charter::model::{Authority, Governance};
+use crate::features::clearing::model::Clearing;
+use crate::features::compliance::model::{Compliance, Update};
 
 /// A user chain or the HF chain. Fields for the other kind stay empty.
 #[derive(Debug, Clone)]
 pub struct Chain {
     pub id: ChainId,
-    pub(super) rules: Arc<Rules>,
-    pub(super) current: CurrentRules,
-    pub(super) terms: TermsState,
-    pub(super) registry: Registry,
-    pub(super) validators: Validators,
-    pub(super) governance: Governance,
-    pub(super) clearing: Clearing,
-    pub(super) compliance: Compliance,
+    pub(crate) rules: Arc<Rules>,
+    pub(crate) current: CurrentRules,
+    pub(crate) terms: TermsState,
+    pub(crate) registry: Registry,
+    pub(crate) validators: Validators,
+    pub(crate) governance: Governance,
+    pub(crate) clearing: Clearing,
+    pub(crate) compliance: Compliance,
     pub(super) shape: Shape,
-    pub(super) plan: Plan,
-    pub(super) accounts: BTreeMap<AccountId, Account>,
+    pub(crate) plan: Plan,
+    pub(crate) accounts: BTreeMap<AccountId, Account>,
     /// The usual ids of names whose accounts a rule has placed: each with its asset and that account.
     pub(super) pointers: BTreeMap<AccountId, (AssetId, AccountId)>,
     /// The accounts and pointers that have moved away, with the newest entry of their history here.
     pub(super) left: BTreeMap<AccountId, Position>,
     /// What this chain owes other chains: the balances of its control accounts.
-    pub(super) owed: BTreeMap<(ChainId, AssetId), i128>,
-    pub(super) ids: Ids,
-    pub(super) channels: BTreeMap<ChainId, Channel>,
+    pub(crate) owed: BTreeMap<(ChainId, AssetId), i128>,
+    pub(crate) ids: Ids,
+    pub(crate) channels: BTreeMap<ChainId, Channel>,
     /// On a user chain only.
-    pub(super) proxies: BTreeMap<AccountId, Proxy>,
+    pub(crate) proxies: BTreeMap<AccountId, Proxy>,
     /// On a user chain only: transfers and legs of exchanges without an answer, oldest first.
-    pub(super) in_transit: BTreeMap<ChainId, VecDeque<Payment>>,
+    pub(crate) in_transit: BTreeMap<ChainId, VecDeque<Payment>>,
     /// On a user chain only.
     pub(super) settlement: Settlement,
     /// On the HF chain only.
-    pub(super) merchants: BTreeMap<AccountId, Merchant>,
-    pub(super) block: Block,
+    pub(crate) merchants: BTreeMap<AccountId, Merchant>,
+    pub(crate) block: Block,
 }
 
 /// A block and its outcomes so far.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Block {
-    pub(super) height: BlockHeight,
-    pub(super) time: TimeMs,
+pub(crate) struct Block {
+    pub(crate) height: BlockHeight,
+    pub(crate) time: TimeMs,
     /// Number of items in the body.
     items: usize,
     pub(super) receipts: Vec<Receipt>,
-    pub(super) late: Vec<(PaymentRecord, Receipt)>,
+    pub(crate) late: Vec<(PaymentRecord, Receipt)>,
     /// Proxies that changed in the block.
     pub(super) touched: BTreeSet<AccountId>,
     /// They take effect at the end of the block.
-    pub(super) new_rules: Vec<SetRules>,
+    pub(crate) new_rules: Vec<SetRules>,
     /// They take effect after those.
-    pub(super) updates: Vec<Update>,
+    pub(crate) updates: Vec<Update>,
     /// The number of the last message to each chain before the block.
     pub(super) sent_before: BTreeMap<ChainId, u64>,
     /// See [`Choices::receipts`].
     pub(super) chosen_receipts: Vec<Receipt>,
     /// The users with an item in the current batch that waits for a move.
-    pub(super) waiting: BTreeSet<AccountId>,
+    pub(crate) waiting: BTreeSet<AccountId>,
     /// The accounts with a payment in the current batch that waits for headroom.
-    pub(super) postponed: BTreeSet<AccountId>,
+    pub(crate) postponed: BTreeSet<AccountId>,
     /// They go to former owners at the end of the block.
     pub(super) questions: Vec<Question>,
-    pub(super) authority: Authority,
+    pub(crate) authority: Authority,
     /// The payments that leave no key, because another chain has the slot of this account.
     pub(super) strays: Vec<(PaymentId, AccountId)>,
     /// Lines for the tally.
-    pub(super) seen: Vec<&'static str>,
+    pub(crate) seen: Vec<&'static str>,
 }
 
 /// The reason of a refusal, with the detail for the receipt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Refused {
-    pub(super) code: OutcomeCode,
-    pub(super) detail: u128,
+pub(crate) struct Refused {
+    pub(crate) code: OutcomeCode,
+    pub(crate) detail: u128,
 }
 
 /// A refusal with its line of the tally.
-pub(super) type Rejected = (OutcomeCode, &'static str);
+pub(crate) type Rejected = (OutcomeCode, &'static str);
 
 /// A payment with its signatures.
 #[derive(Clone, Copy)]
-pub(super) struct SignedPayment<'a> {
-    pub(super) payment: Payment,
-    pub(super) record: &'a PaymentRecord,
-    pub(super) batch: &'a Batch,
-    pub(super) signature: Option<&'a Signature>,
-    pub(super) terms: Option<&'a Terms>,
+pub(crate) struct SignedPayment<'a> {
+    pub(crate) payment: Payment,
+    pub(crate) record: &'a PaymentRecord,
+    pub(crate) batch: &'a Batch,
+    pub(crate) signature: Option<&'a Signature>,
+    pub(crate) terms: Option<&'a Terms>,
     /// Until when the chain will keep its new key.
-    pub(super) key_until: Option<TimeMs>,
+    pub(crate) key_until: Option<TimeMs>,
 }
 
 impl Chain {
     /// `added` is the time at which a chain was added that is not in the genesis.
-    pub(super) fn new(
+    pub(crate) fn new(
         id: ChainId,
         validators: ValidatorSet,
         added: Option<TimeMs>,
@@ -347,13 +347,13 @@ impl Chain {
     }
 
     /// Counts the line of an outcome, and returns the rest.
-    pub(super) fn tally(&mut self, outcome: Result<&'static str, Rejected>) -> Result<(), Refused> {
+    pub(crate) fn tally(&mut self, outcome: Result<&'static str, Rejected>) -> Result<(), Refused> {
         self.block.seen.push(outcome.unwrap_or_else(|(_, line)| line));
         outcome.map(drop).map_err(|(code, _)| code.into())
     }
 
     /// A difference in this block.
-    pub(super) fn differs(
+    pub(crate) fn differs(
         &self,
         what: impl Into<String>,
         expected: impl Debug,
@@ -376,12 +376,12 @@ impl Chain {
 
 impl Block {
     /// The position of the current item's receipt.
-    pub(super) fn position(&self) -> Position {
+    pub(crate) fn position(&self) -> Position {
         self.position_at(self.receipts.len())
     }
 
     /// The position of the next late outcome. Late outcomes follow those of the body.
-    pub(super) fn late_position(&self) -> Position {
+    pub(crate) fn late_position(&self) -> Position {
         self.position_at(self.items + self.late.len())
     }
 
@@ -404,10 +404,10 @@ impl Refused {
 }
 
 /// The history link of a side without an entry for this payment on this chain.
-pub(super) const NO_ENTRY: Position = Position::NONE;
+pub(crate) const NO_ENTRY: Position = Position::NONE;
 
 /// A receipt for money that moved or waits.
-pub(super) const fn moved(code: OutcomeCode, debit: Position, credit: Position) -> Receipt {
+pub(crate) const fn moved(code: OutcomeCode, debit: Position, credit: Position) -> Receipt {
     let refused = Receipt::refused(code, Amount::ZERO);
     Receipt { previous_debit: debit, previous_credit: credit, ..refused }
 }

@@ -21,15 +21,15 @@ pub struct Channel {
     pub(super) kept: VecDeque<Sent>,
     pub received: u64,
     /// The other chain's sets as far as this one knows them, the registered one last.
-    pub(super) sets: Vec<ValidatorSet>,
+    pub(crate) sets: Vec<ValidatorSet>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Sent {
+pub(crate) struct Sent {
     /// One about the shape gets the ledger's bytes at the end of its block.
-    pub(super) message: Message,
+    pub(crate) message: Message,
     /// The meaning of a message about the shape, if it has any for outcomes.
-    pub(super) note: Option<Note>,
+    pub(crate) note: Option<Note>,
 }
 
 impl From<Message> for Sent {
@@ -48,11 +48,11 @@ impl From<Note> for Sent {
 pub(super) struct Accepted {
     pub(super) messages: Vec<Sent>,
     /// The source's sets after the registered one.
-    pub(super) sets: Vec<ValidatorSet>,
+    pub(crate) sets: Vec<ValidatorSet>,
 }
 
 impl Channel {
-    pub(super) fn new(validators: ValidatorSet) -> Self {
+    pub(crate) fn new(validators: ValidatorSet) -> Self {
         Self { sent: 0, kept: VecDeque::new(), received: 0, sets: vec![validators] }
     }
 
@@ -62,7 +62,7 @@ impl Channel {
         self.sent - self.kept.len() as u64
     }
 
-    pub(super) fn send(&mut self, message: impl Into<Sent>) {
+    pub(crate) fn send(&mut self, message: impl Into<Sent>) {
         self.sent += 1;
         self.kept.push_back(message.into());
     }

@@ -29,7 +29,7 @@ pub struct Choices {
     pub(super) has_step: bool,
     pub(super) sealed: Vec<SealedRows>,
     /// The assets for which the chain wants opening positions.
-    pub(super) uncounted: Vec<AssetId>,
+    pub(crate) uncounted: Vec<AssetId>,
 }
 
 /// A message about the shape, as far as the model reads it.
@@ -59,9 +59,9 @@ pub(super) enum Told {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct KeyRow {
     pub(super) tag: u128,
-    pub(super) institution: InstitutionId,
-    pub(super) id: PaymentId,
-    pub(super) code: OutcomeCode,
+    pub(crate) institution: InstitutionId,
+    pub(crate) id: PaymentId,
+    pub(crate) code: OutcomeCode,
     pub(super) until: TimeMs,
 }
 
@@ -75,7 +75,7 @@ pub(super) enum SealedRows {
 
 impl Block {
     /// Whether the ledger's receipt for the current item has this code.
-    pub(super) fn is_chosen(&self, code: OutcomeCode) -> bool {
+    pub(crate) fn is_chosen(&self, code: OutcomeCode) -> bool {
         self.chosen_receipts.get(self.receipts.len()).is_some_and(|it| it.code == code)
     }
 }

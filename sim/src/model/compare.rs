@@ -1,12 +1,9 @@
 //! The connection between the model and the ledger. It reads the genesis and compares the ledger's
 //! results with the model.
 //!
-//! No other module of the model uses `ledger`.
+//! Of the model, only this module and each feature's `compare` use `ledger`.
 
-mod charter;
 mod choices;
-mod clearing;
-mod compliance;
 mod terms;
 
 use tributary_chain::channel::DELIVERY_BYTES_MAX;

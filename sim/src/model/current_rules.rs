@@ -11,17 +11,17 @@ use super::rules::Version;
 const SETTABLE: [u64; 3] = [6, 7, 8];
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct CurrentRules {
-    pub(super) version: u64,
+pub(crate) struct CurrentRules {
+    pub(crate) version: u64,
     /// The block that set the version.
-    pub(super) since: BlockHeight,
-    pub(super) limits: TermLimits,
+    pub(crate) since: BlockHeight,
+    pub(crate) limits: TermLimits,
     /// The refund cutoff when the operator last set the limits.
     refund_floor: TimeMs,
 }
 
 impl CurrentRules {
-    pub(super) fn new(version: u64) -> Self {
+    pub(crate) fn new(version: u64) -> Self {
         let mut rules = Self { version, ..Self::default() };
         if Version::of(version).has_sealed_pages {
             rules.raise_limits();
@@ -45,7 +45,7 @@ impl CurrentRules {
 }
 
 impl Chain {
-    pub(super) const fn version(&self) -> Version {
+    pub(crate) const fn version(&self) -> Version {
         Version::of(self.current.version)
     }
 

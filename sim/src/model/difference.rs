@@ -19,7 +19,7 @@ pub struct Difference {
 }
 
 impl Difference {
-    pub(super) fn new(
+    pub(crate) fn new(
         chain: ChainId,
         height: BlockHeight,
         what: impl Into<String>,
@@ -32,7 +32,7 @@ impl Difference {
 }
 
 /// Compares two values of a block. The text is only made if they differ.
-pub(super) fn expect<T: Debug + PartialEq>(
+pub(crate) fn expect<T: Debug + PartialEq>(
     (chain, height): (ChainId, BlockHeight),
     what: impl Display,
     expected: &T,

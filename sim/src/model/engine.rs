@@ -15,14 +15,14 @@ const TERM_STEP_MAX: u64 = 65_536;
 type Members = BTreeMap<u16, PublicKey>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Engine {
+pub(crate) enum Engine {
     Raft,
     Ordered,
     Bft { since: BlockHeight, proposer: u16, term: u64 },
 }
 
 impl Engine {
-    pub(super) fn first(rules: &Rules, chain: ChainId) -> Self {
+    pub(crate) fn first(rules: &Rules, chain: ChainId) -> Self {
         let set = rules.chains.get(&chain).filter(|_| rules.bft_chains.contains(&chain));
         let numbers = (0..).take(set.map_or(0, |set| set.keys().len()));
         let bft = |proposer| Self::Bft { since: BlockHeight::new(0), proposer, term: 1 };

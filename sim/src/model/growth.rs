@@ -16,17 +16,17 @@ use tributary_types::{
 };
 
 use self::former_owners::{Answer, FormerOwner};
-pub(super) use self::former_owners::{Item, Question};
+pub(crate) use self::former_owners::{Item, Question};
 use self::hand_over::{Parcel, Row};
 pub(super) use self::orders::Plan;
 use super::chain::Chain;
 use super::channel::Channel;
-use super::charter::Notice;
 use super::choices::Told;
-use super::clearing::{Party, Report, Scheme, ShareOrder};
-use super::compliance::{Executed, Update};
 use super::difference::{Difference, expect};
 use super::terms::{Hold, Key, Refunded};
+use crate::features::charter::model::Notice;
+use crate::features::clearing::model::{Party, Report, Scheme, ShareOrder};
+use crate::features::compliance::model::{Executed, Update};
 
 #[derive(Debug, Clone)]
 pub(super) struct Shape {
@@ -55,7 +55,7 @@ pub(super) struct Shape {
 
 /// The meaning of a message about the shape. Accounts and holds are the model's own.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Note {
+pub(crate) enum Note {
     Chain(ChainId, ValidatorSet),
     Limits(TermLimits),
     Charter(Notice),
@@ -89,7 +89,7 @@ pub(super) enum Note {
 }
 
 impl Shape {
-    pub(super) fn new(routes: RouteTable, is_added: bool) -> Self {
+    pub(crate) fn new(routes: RouteTable, is_added: bool) -> Self {
         let (placement, giving, parcel, former_owners, asked, unanswered) = Default::default();
         let (refund_floors, left_sealed) = Default::default();
         Self {

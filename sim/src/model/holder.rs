@@ -12,24 +12,24 @@ use tributary_types::{
 };
 
 use super::chain::Chain;
-use super::compliance;
 use super::rules::{PROXY_TOTAL_MAX, TOTAL_MAX};
 use super::signers::Keys;
+use crate::features::compliance;
 
 /// A user or an issuer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
-    pub(super) asset: AssetId,
-    pub(super) status: AccountStatus,
-    pub(super) debits: u128,
-    pub(super) credits: u128,
-    pub(super) owner: Option<PublicKey>,
+    pub(crate) asset: AssetId,
+    pub(crate) status: AccountStatus,
+    pub(crate) debits: u128,
+    pub(crate) credits: u128,
+    pub(crate) owner: Option<PublicKey>,
     /// `None` before the first change, and once the account is closed.
     pub(super) changed_keys: Option<Keys>,
-    pub(super) profile: Profile,
+    pub(crate) profile: Profile,
     /// `None` until a rule reads them.
-    pub(super) counters: Option<compliance::Counters>,
-    pub(super) last: Position,
+    pub(crate) counters: Option<compliance::model::Counters>,
+    pub(crate) last: Position,
 }
 
 /// A merchant's account on a user chain.
@@ -37,10 +37,10 @@ pub struct Account {
 pub struct Proxy {
     /// Position in the order of opening.
     pub(super) number: usize,
-    pub(super) asset: AssetId,
-    pub(super) status: AccountStatus,
-    pub(super) float: FloatPolicy,
-    pub(super) totals: Totals,
+    pub(crate) asset: AssetId,
+    pub(crate) status: AccountStatus,
+    pub(crate) float: FloatPolicy,
+    pub(crate) totals: Totals,
     /// Whether the next statement must include the proxy.
     pub(super) unsettled: bool,
     /// Whether a request for funds is still to be sent.
@@ -48,14 +48,14 @@ pub struct Proxy {
     /// The request for funds without an answer yet.
     pub(super) request: Option<Request>,
     /// Refunds that wait for funds, oldest first.
-    pub(super) waiting: VecDeque<Payment>,
-    pub(super) last: Position,
+    pub(crate) waiting: VecDeque<Payment>,
+    pub(crate) last: Position,
 }
 
 /// Totals of a proxy since it was opened.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Totals {
-    pub(super) received: u128,
+    pub(crate) received: u128,
     pub(super) refunded: u128,
     pub(super) funded: u128,
     pub(super) swept: u128,
@@ -65,7 +65,7 @@ pub struct Totals {
 /// A request for funds without an answer yet.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request {
-    pub(super) amount: u128,
+    pub(crate) amount: u128,
     /// Number of waiting refunds when the request was made. The answer decides only these.
     pub(super) covered: usize,
 }
@@ -73,42 +73,42 @@ pub(super) struct Request {
 /// A merchant on the HF chain.
 #[derive(Debug, Clone)]
 pub struct Merchant {
-    pub(super) name: AccountName,
-    pub(super) asset: AssetId,
-    pub(super) status: AccountStatus,
-    pub(super) float: FloatPolicy,
-    pub(super) debits: u128,
-    pub(super) credits: u128,
-    pub(super) received: u128,
+    pub(crate) name: AccountName,
+    pub(crate) asset: AssetId,
+    pub(crate) status: AccountStatus,
+    pub(crate) float: FloatPolicy,
+    pub(crate) debits: u128,
+    pub(crate) credits: u128,
+    pub(crate) received: u128,
     pub(super) refunded: u128,
     pub(super) payments: u64,
-    pub(super) last: Position,
+    pub(crate) last: Position,
     /// What the HF chain knows of the merchant's proxies that settled or got funds.
-    pub(super) chains: BTreeMap<ChainId, KnownProxy>,
+    pub(crate) chains: BTreeMap<ChainId, KnownProxy>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct KnownProxy {
-    pub(super) totals: Totals,
+pub(crate) struct KnownProxy {
+    pub(crate) totals: Totals,
     pub(super) funds_sent: u128,
-    pub(super) epoch: u64,
-    pub(super) height: BlockHeight,
-    pub(super) time: TimeMs,
+    pub(crate) epoch: u64,
+    pub(crate) height: BlockHeight,
+    pub(crate) time: TimeMs,
 }
 
 /// The properties of either side of a payment.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Holder {
-    pub(super) asset: AssetId,
-    pub(super) status: AccountStatus,
+pub(crate) struct Holder {
+    pub(crate) asset: AssetId,
+    pub(crate) status: AccountStatus,
     /// Whether the account can still pay after it was closed.
     pub(super) pays_when_closed: bool,
     /// The money that the account can pay; `None` if it may be negative.
     pub(super) available: Option<u128>,
-    pub(super) debits: u128,
+    pub(crate) debits: u128,
     /// How much more the account can receive.
-    pub(super) room: u128,
-    pub(super) owner: Option<PublicKey>,
+    pub(crate) room: u128,
+    pub(crate) owner: Option<PublicKey>,
 }
 
 impl Account {
@@ -129,7 +129,7 @@ impl Account {
 }
 
 impl Totals {
-    pub(super) const fn balance(&self) -> u128 {
+    pub(crate) const fn balance(&self) -> u128 {
         (self.received + self.funded) - (self.refunded + self.swept)
     }
 
@@ -146,7 +146,7 @@ impl Totals {
 
 impl Chain {
     /// An account; for a merchant, the proxy or merchant on this chain.
-    pub(super) fn holder(&self, id: AccountId) -> Option<Holder> {
+    pub(crate) fn holder(&self, id: AccountId) -> Option<Holder> {
         if let Some(account) = self.accounts.get(&id) {
             let balance = || self.unblocked(id, account.credits - account.debits - self.held(id));
             return Some(Holder {
@@ -183,7 +183,7 @@ impl Chain {
     }
 
     /// Debits a holder that has the money. Returns the position of the previous entry.
-    pub(super) fn debit(&mut self, id: AccountId, amount: u128, position: Position) -> Position {
+    pub(crate) fn debit(&mut self, id: AccountId, amount: u128, position: Position) -> Position {
         let last = if let Some(account) = self.accounts.get_mut(&id) {
             account.debits += amount;
             &mut account.last

@@ -62,7 +62,7 @@ impl Ids {
     }
 
     /// Keeps an outcome if [`is_kept`] says so.
-    pub(super) fn remember(
+    pub(crate) fn remember(
         &mut self,
         id: PaymentId,
         content: Content,
@@ -80,7 +80,7 @@ impl Ids {
         self.0.insert(id, retired);
     }
 
-    pub(super) fn contains(&self, id: PaymentId) -> bool {
+    pub(crate) fn contains(&self, id: PaymentId) -> bool {
         self.0.contains_key(&id)
     }
 

@@ -12,13 +12,13 @@ use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, Payme
 
 use super::chain::{Chain, Refused};
 use super::channel::Sent;
-use super::charter::Business;
 use super::holder::Merchant;
+use crate::features::charter::model::Business;
 
 impl Chain {
     /// The first failed check is the outcome. All checks come before any change. `has_right` tells
     /// whether the action is allowed if it is an administrative one.
-    pub(super) fn operate(
+    pub(crate) fn operate(
         &mut self,
         by: InstitutionId,
         Operation { id, action }: &Operation,
@@ -210,7 +210,7 @@ impl Chain {
     }
 
     /// Sends a message to all active user chains, or to none.
-    pub(super) fn announce(&mut self, message: &Sent) -> Result<(), Refused> {
+    pub(crate) fn announce(&mut self, message: &Sent) -> Result<(), Refused> {
         let active = self.channels.iter_mut().filter(|(chain, _)| self.plan.is_active(**chain));
         let active: Vec<_> = active.map(|(_, channel)| channel).collect();
         if !active.iter().all(|channel| channel.has_room_for_request()) {
@@ -259,7 +259,7 @@ pub(super) fn user_of(action: &Action) -> Option<AccountId> {
     }
 }
 
-pub(super) fn check_right(has_right: bool) -> Result<(), Refused> {
+pub(crate) fn check_right(has_right: bool) -> Result<(), Refused> {
     if has_right { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
 }
 

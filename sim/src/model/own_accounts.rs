@@ -9,7 +9,7 @@ use super::rules::OWED_MAX;
 
 impl Chain {
     /// Whether this chain may owe `peer` this amount more.
-    pub(super) fn may_owe(&self, peer: ChainId, asset: AssetId, amount: u128) -> bool {
+    pub(crate) fn may_owe(&self, peer: ChainId, asset: AssetId, amount: u128) -> bool {
         let owed = self.owed.get(&(peer, asset)).zip(i128::try_from(amount).ok());
         let after = owed.and_then(|(owed, amount)| owed.checked_add(amount));
         after.is_some_and(|after| after <= OWED_MAX)
@@ -33,7 +33,7 @@ impl Chain {
         Some(())
     }
 
-    pub(super) fn change_registry(&mut self, change: &RegistryChange) {
+    pub(crate) fn change_registry(&mut self, change: &RegistryChange) {
         self.registry.apply(change);
         self.open_own_accounts();
     }

@@ -8,9 +8,9 @@ use tributary_types::{
 };
 
 use super::chain::{Chain, Refused, SignedPayment, moved};
-use super::charter::Business;
 use super::holder::{Account, Holder};
 use super::rules::owner;
+use crate::features::charter::model::Business;
 
 impl Chain {
     /// The first failed check is the outcome. All checks come before any change.
@@ -82,7 +82,7 @@ impl Chain {
     }
 
     /// Every rule about who may pay whom. A side is `None` if it is on another chain.
-    pub(super) fn check_parties(
+    pub(crate) fn check_parties(
         &mut self,
         payment: &Payment,
         payer: Option<&Holder>,
@@ -98,25 +98,25 @@ impl Chain {
     }
 
     /// Commits a payment that has passed all checks.
-    pub(super) fn move_money(&mut self, payment: &Payment, position: Position) -> Receipt {
+    pub(crate) fn move_money(&mut self, payment: &Payment, position: Position) -> Receipt {
         self.count(payment);
         let previous_debit = self.debit(payment.debit, payment.amount.get(), position);
         let previous_credit = self.credit(payment.credit, payment.amount.get(), position);
         moved(OutcomeCode::Committed, previous_debit, previous_credit)
     }
 
-    pub(super) fn is_hf(&self) -> bool {
+    pub(crate) fn is_hf(&self) -> bool {
         self.id == self.rules.hf_chain
     }
 
-    pub(super) fn check_asset(&self, asset: AssetId) -> Result<(), Refused> {
+    pub(crate) fn check_asset(&self, asset: AssetId) -> Result<(), Refused> {
         let known = self.registry.assets.contains_key(&asset);
         if known { Ok(()) } else { Err(OutcomeCode::UnknownAsset.into()) }
     }
 
     /// Checks that an account belongs to this chain. The slot decides for a user or merchant, the
     /// chain in the id for an issuer.
-    pub(super) fn check_home(&self, id: AccountId) -> Result<(), Refused> {
+    pub(crate) fn check_home(&self, id: AccountId) -> Result<(), Refused> {
         let home = match (id.class(), id.slot()) {
             (AccountClass::User, Some(slot)) => owner(self.shape.routes.user_ranges(), slot),
             (AccountClass::Hf, Some(slot)) => self.rules.merchant_chain(slot),
@@ -131,7 +131,7 @@ impl Chain {
     }
 
     /// If the account has an owner, the owner must have signed. A joint signature was checked before.
-    pub(super) fn check_owner(
+    pub(crate) fn check_owner(
         &self,
         payer: &Holder,
         signed: SignedPayment<'_>,
@@ -179,7 +179,7 @@ impl Chain {
     }
 
     /// The chain of a user account, if it is not this one.
-    pub(super) fn elsewhere(&self, id: AccountId) -> Option<ChainId> {
+    pub(crate) fn elsewhere(&self, id: AccountId) -> Option<ChainId> {
         let slot = id.slot().filter(|_| id.class() == AccountClass::User)?;
         owner(self.shape.routes.user_ranges(), slot).filter(|chain| *chain != self.id)
     }
@@ -226,7 +226,7 @@ fn check_is_paid(payee: &Holder) -> Result<(), Refused> {
     }
 }
 
-pub(super) fn check_available(payer: &Holder, amount: u128) -> Result<(), Refused> {
+pub(crate) fn check_available(payer: &Holder, amount: u128) -> Result<(), Refused> {
     match payer.available {
         Some(detail) if detail < amount => {
             Err(Refused { code: OutcomeCode::InsufficientFunds, detail })

@@ -6,10 +6,10 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, moved};
-use super::compliance::Passed;
 use super::holder::{Proxy, Request};
 use super::payments::check_available;
 use super::rules::{Version, WAITING_OF_CHAIN_MAX};
+use crate::features::compliance::model::Passed;
 
 impl Chain {
     /// Adds a refund to its proxy's queue.
@@ -57,7 +57,7 @@ impl Chain {
 
     /// After an exchange for which it had too little, a proxy requests its float even above the low mark. That
     /// request is not repeated.
-    pub(super) fn ask_for_float(&mut self, id: AccountId) {
+    pub(crate) fn ask_for_float(&mut self, id: AccountId) {
         let Some(proxy) = self.proxies.get(&id) else { return };
         let amount = proxy.float.target.get().saturating_sub(proxy.totals.balance());
         let is_idle = proxy.request.is_none() && proxy.waiting.is_empty() && !proxy.asking;

@@ -12,13 +12,13 @@ const INSTITUTIONS_MAX: usize = 4_096;
 const KEYS_MAX: usize = 64;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Registry {
-    pub(super) assets: BTreeMap<AssetId, AssetEntry>,
-    pub(super) institutions: BTreeMap<InstitutionId, InstitutionEntry>,
+pub(crate) struct Registry {
+    pub(crate) assets: BTreeMap<AssetId, AssetEntry>,
+    pub(crate) institutions: BTreeMap<InstitutionId, InstitutionEntry>,
 }
 
 impl Registry {
-    pub(super) fn apply(&mut self, change: &RegistryChange) {
+    pub(crate) fn apply(&mut self, change: &RegistryChange) {
         match change {
             RegistryChange::Asset(asset) => {
                 self.assets.insert(asset.id, asset.clone());
@@ -40,7 +40,7 @@ impl Registry {
     }
 
     /// Whether a change is allowed, and whether it changes anything.
-    pub(super) fn check(&self, change: &RegistryChange) -> Result<bool, Refused> {
+    pub(crate) fn check(&self, change: &RegistryChange) -> Result<bool, Refused> {
         let conflict = Err(OutcomeCode::RegistryConflict.into());
         let full = |held: usize, limit: usize| {
             if held < limit { Ok(true) } else { Err(OutcomeCode::LimitReached.into()) }
@@ -84,11 +84,11 @@ impl Registry {
         }
     }
 
-    pub(super) fn is_operator(&self, institution: InstitutionId) -> bool {
+    pub(crate) fn is_operator(&self, institution: InstitutionId) -> bool {
         self.institutions.get(&institution).is_some_and(|entry| entry.operator)
     }
 
-    pub(super) fn is_taken(&self, key: &PublicKey) -> bool {
+    pub(crate) fn is_taken(&self, key: &PublicKey) -> bool {
         self.institutions.values().any(|entry| entry.keys.contains(key))
     }
 

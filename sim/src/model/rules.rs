@@ -9,9 +9,9 @@ use tributary_routing::table::SlotRange;
 use tributary_types::{ChainId, Hash, Slot, TimeMs};
 
 /// Most credits of an account or merchant after a payment.
-pub(super) const TOTAL_MAX: u128 = u128::MAX >> 1;
+pub(crate) const TOTAL_MAX: u128 = u128::MAX >> 1;
 /// Most money that one payment moves.
-pub(super) const PAYMENT_MAX: u128 = 1 << 80;
+pub(crate) const PAYMENT_MAX: u128 = 1 << 80;
 /// Most money that a proxy can receive in total, and most that it can be sent in total.
 pub(super) const PROXY_TOTAL_MAX: u128 = 1 << 115;
 /// Most money that one chain may owe another, per asset.
@@ -42,7 +42,7 @@ pub struct Version {
     /// Most requests for funds without an answer.
     pub(super) fund_requests_max: usize,
     /// Most money that one payment moves.
-    pub(super) payment_max: u128,
+    pub(crate) payment_max: u128,
     /// Payments can have keys, name a payment to refund, hold money, and have several legs.
     pub(super) has_terms: bool,
     /// Chains can be added, slots can move, and validators can change.
@@ -67,15 +67,15 @@ pub struct Version {
     /// The keys of an account can change, and several can sign a payment.
     pub(super) has_signers: bool,
     /// Payments between institutions are counted.
-    pub(super) has_clearing: bool,
+    pub(crate) has_clearing: bool,
     /// The chain knows policies, levels and tags, and the orders of regulators.
-    pub(super) has_compliance: bool,
+    pub(crate) has_compliance: bool,
     /// The chain can switch to BFT.
     pub(super) has_engines: bool,
 }
 
 impl Version {
-    pub(super) const fn of(number: u64) -> Self {
+    pub(crate) const fn of(number: u64) -> Self {
         let (is_before_4, is_before_5) = (number < 4, number < 5);
         Self {
             limits_proxies_only: is_before_4,
@@ -136,7 +136,7 @@ impl Rules {
     }
 }
 
-pub(super) fn owner(ranges: &[SlotRange], slot: Slot) -> Option<ChainId> {
+pub(crate) fn owner(ranges: &[SlotRange], slot: Slot) -> Option<ChainId> {
     let found = ranges.iter().find(|range| range.first <= slot && slot <= range.last);
     found.map(|range| range.chain)
 }

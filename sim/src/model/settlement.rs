@@ -10,9 +10,9 @@ use super::holder::{Proxy, Totals};
 #[derive(Debug, Clone)]
 pub struct Settlement {
     /// Number of the last statement; 0 before the first.
-    pub(super) epoch: u64,
-    pub(super) height: BlockHeight,
-    pub(super) time: TimeMs,
+    pub(crate) epoch: u64,
+    pub(crate) height: BlockHeight,
+    pub(crate) time: TimeMs,
     statement: Hash,
     /// If the last statement could not hold all proxies: the last proxy in it, and the block of the
     /// first statement of the series.
@@ -21,7 +21,7 @@ pub struct Settlement {
 }
 
 impl Settlement {
-    pub(super) const fn new(created: TimeMs) -> Self {
+    pub(crate) const fn new(created: TimeMs) -> Self {
         Self {
             epoch: 0,
             height: BlockHeight::new(0),

@@ -16,23 +16,23 @@ use tributary_types::OutcomeCode::{
 use tributary_types::{AccountClass, Domain, Hash, InstitutionId, TimeMs};
 
 use super::chain::{Chain, Refused, Rejected, SignedPayment};
-use super::charter::Business;
 use super::holder::Account;
+use crate::features::charter::model::Business;
 
 const KEYS_MAX: usize = 32;
 const DELAY_MS_MAX: u64 = 365 * 86_400_000;
 
 /// Who signs for an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Keys {
+pub(crate) struct Keys {
     pub(super) changes: u64,
-    pub(super) signers: Signers,
+    pub(crate) signers: Signers,
     /// With the time from which it can be completed.
     pub(super) reset: Option<(KeyReset, TimeMs)>,
 }
 
 impl Account {
-    pub(super) fn keys(&self) -> Option<Keys> {
+    pub(crate) fn keys(&self) -> Option<Keys> {
         let owner = self.owner.filter(|_| self.status != AccountStatus::Closed)?;
         let signers = Signers { keys: vec![owner], threshold: 1, reset_delay_ms: None };
         self.changed_keys.clone().or(Some(Keys { changes: 0, signers, reset: None }))
@@ -152,7 +152,7 @@ impl Chain {
 }
 
 /// One wrong signature spoils the others, even if they are enough.
-pub(super) fn check_signatures(
+pub(crate) fn check_signatures(
     signers: &Signers,
     needed: u16,
     message: &Hash,
@@ -172,7 +172,7 @@ pub(super) fn check_signatures(
     }
 }
 
-pub(super) fn check_form(
+pub(crate) fn check_form(
     Signers { keys, threshold, reset_delay_ms }: &Signers,
 ) -> Result<(), Rejected> {
     if *threshold == 0

@@ -1,10 +1,8 @@
 //! Payments with terms: the order of their checks, and what a chain keeps for them.
 
-mod exchanges;
 mod holds;
 mod keys;
 mod pages;
-mod quotes;
 mod refunds;
 mod splits;
 
@@ -18,9 +16,8 @@ use tributary_types::{
     AccountId, Amount, Link, OutcomeCode, PaymentId, PaymentKind, PaymentRecord, Receipt, TimeMs,
 };
 
-pub(super) use self::holds::Hold;
-pub(super) use self::keys::Key;
-use self::quotes::between_ends;
+pub(crate) use self::holds::Hold;
+pub(crate) use self::keys::Key;
 pub(super) use self::refunds::Refunded;
 use self::refunds::{name_of_sum, received_by_exchange};
 use super::chain::{Chain, Refused, SignedPayment, replay};
@@ -28,12 +25,13 @@ use super::difference::{Difference, expect};
 use super::growth::Item;
 use super::ids::Content;
 use super::payments::check_shape;
+use crate::features::exchange::model::quotes::between_ends;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct TermsState {
+pub(crate) struct TermsState {
     /// Every key that answers, by its tag.
-    pub(super) keys: BTreeMap<u128, Key>,
-    pub(super) holds: BTreeMap<OfPayer, Hold>,
+    pub(crate) keys: BTreeMap<u128, Key>,
+    pub(crate) holds: BTreeMap<OfPayer, Hold>,
     /// Every sum that counts, and whether it is sealed as it is.
     pub(super) refunded: BTreeMap<OfPayer, (Refunded, bool)>,
     pending: BTreeMap<PaymentId, Pending>,
@@ -59,19 +57,19 @@ struct Pending {
 /// What must be equal in a repetition. The id, the key's period and a refund's proof may differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    payment: Payment,
+    pub(crate) payment: Payment,
     key: Option<u128>,
     /// `None` for a refund or an exchange.
-    purpose: Option<Purpose>,
-    quotes: Option<Vec<SignedQuote>>,
+    pub(crate) purpose: Option<Purpose>,
+    pub(crate) quotes: Option<Vec<SignedQuote>>,
     /// With the refunded payment, or both ends of the refunded exchange.
-    refund: Option<(Option<Amount>, Vec<PaymentRecord>)>,
+    pub(crate) refund: Option<(Option<Amount>, Vec<PaymentRecord>)>,
     document: Option<DocumentFingerprint>,
     fee_max: Option<Amount>,
 }
 
 impl Request {
-    fn new(payment: Payment, terms: &Terms) -> Self {
+    pub(crate) fn new(payment: Payment, terms: &Terms) -> Self {
         let (purpose, refund) = match &terms.purpose {
             Purpose::Refund(it) => (None, Some((it.refunded_before, vec![it.original.record]))),
             Purpose::Exchange(it) => {
@@ -264,7 +262,7 @@ impl Chain {
     }
 }
 
-const fn linked(receipt: Receipt, link: Link) -> Receipt {
+pub(crate) const fn linked(receipt: Receipt, link: Link) -> Receipt {
     Receipt { detail: link.to_detail(), ..receipt }
 }
 

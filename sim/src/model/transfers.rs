@@ -51,13 +51,13 @@ impl Chain {
         Ok(moved(OutcomeCode::InTransit, previous_debit, NO_ENTRY))
     }
 
-    pub(super) fn can_ask(&self, peer: ChainId, legs: usize) -> bool {
+    pub(crate) fn can_ask(&self, peer: ChainId, legs: usize) -> bool {
         self.channels.get(&peer).is_some_and(|channel| channel.has_room_for_request())
             && self.in_transit.get(&peer).is_none_or(|open| open.len() + legs <= UNANSWERED_MAX)
     }
 
     /// `legs` has a transfer, or all legs of an exchange.
-    pub(super) fn ask_for_credit(&mut self, peer: ChainId, legs: &[Payment]) {
+    pub(crate) fn ask_for_credit(&mut self, peer: ChainId, legs: &[Payment]) {
         match (self.channels.get_mut(&peer), legs) {
             (Some(channel), [transfer]) => {
                 channel.send(Message::Transfer(Transfer { payment: transfer.into() }))

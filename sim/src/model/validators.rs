@@ -11,11 +11,11 @@ use super::channel::is_signed_by_quorum;
 use super::engine::Engine;
 
 #[derive(Debug, Clone)]
-pub(super) struct Validators {
+pub(crate) struct Validators {
     /// By their numbers.
-    pub(super) members: BTreeMap<u16, PublicKey>,
+    pub(crate) members: BTreeMap<u16, PublicKey>,
     /// Every set that the chain has had, the present one last.
-    pub(super) sets: Vec<ValidatorSet>,
+    pub(crate) sets: Vec<ValidatorSet>,
     next_number: u16,
     /// Counts orders and steps.
     revision: u64,
@@ -25,7 +25,7 @@ pub(super) struct Validators {
 }
 
 impl Validators {
-    pub(super) fn new(first: ValidatorSet, engine: Engine) -> Self {
+    pub(crate) fn new(first: ValidatorSet, engine: Engine) -> Self {
         let members: BTreeMap<_, _> = (0..).zip(first.keys().iter().copied()).collect();
         let next_number = members.keys().last().map_or(0, |last| last + 1);
         let (revision, change, is_decided) = Default::default();
@@ -65,12 +65,12 @@ impl Validators {
         Ok(())
     }
 
-    pub(super) const fn is_changing(&self) -> bool {
+    pub(crate) const fn is_changing(&self) -> bool {
         self.change.is_some()
     }
 
     /// Only a decided switch stays. Of a replacement that is the addition.
-    pub(super) fn drop_undecided(&mut self) {
+    pub(crate) fn drop_undecided(&mut self) {
         if !self.is_decided {
             self.revision += u64::from(self.change.take().is_some());
         } else if let Some(ValidatorChange { add: Some(_), remove }) = &mut self.change {

@@ -36,7 +36,7 @@ const WRONG_SENDER: Chance = Chance::percent(15);
 
 /// All accounts have pounds.
 #[derive(Default)]
-pub(super) struct Customers {
+pub(crate) struct Customers {
     due_us: u64,
     keys: Vec<SigningKey>,
     /// Users that get signers. The first one never gets money, so that it can be closed.
@@ -51,7 +51,7 @@ pub(super) struct Customers {
 
 impl Customers {
     /// The users share the slots of the others, which move most often.
-    pub(super) fn new(context: &Context) -> Self {
+    pub(crate) fn new(context: &Context) -> Self {
         let keys = (0..KEYS).map(owner_key).collect();
         if !context.scenario.charter {
             return Self { keys, ..Self::default() };
@@ -75,14 +75,14 @@ impl Customers {
     }
 
     /// The signers of an approval or a regulator. Two sets have one key in common.
-    pub(super) fn two_of_three(&self, number: usize) -> Signers {
+    pub(crate) fn two_of_three(&self, number: usize) -> Signers {
         let keys = self.keys.iter().skip(2 * number).take(3).map(SigningKey::public).collect();
         Signers { keys, threshold: 2, reset_delay_ms: None }
     }
 
     /// Whether a refusal of this payment may not last. Other front-ends repeat, capture and refund the
     /// payments of these accounts too.
-    pub(super) fn have_part_in(&self, payment: &Payment) -> bool {
+    pub(crate) fn have_part_in(&self, payment: &Payment) -> bool {
         self.signed.contains(&payment.debit)
             || [payment.debit, payment.credit].iter().any(|it| it.institution() == THIRD)
     }
@@ -90,7 +90,7 @@ impl Customers {
 
 impl Workload {
     /// The orders that are due.
-    pub(super) fn customer_orders(&mut self, context: &mut Context) -> Vec<OrderNumber> {
+    pub(crate) fn customer_orders(&mut self, context: &mut Context) -> Vec<OrderNumber> {
         if self.client != 1 || context.now_us < self.customers.due_us {
             return Vec::new();
         }
@@ -162,7 +162,7 @@ impl Workload {
 }
 
 /// The newest state of the chain that has this user.
-pub(super) fn ledger_of(user: AccountId, context: &Context) -> Option<&Ledger> {
+pub(crate) fn ledger_of(user: AccountId, context: &Context) -> Option<&Ledger> {
     let mut ledgers = context.archive.chain_ids().filter_map(|it| context.checks.ledger(it));
     ledgers.find(|it| it.account(&user).is_some())
 }

@@ -134,7 +134,7 @@ impl Workload {
         InstitutionKey { institution: SHOPS, key: institution_key(SHOPS, number).public() }
     }
 
-    pub(super) fn operation(
+    pub(crate) fn operation(
         &mut self,
         context: &Context,
         chain: ChainId,

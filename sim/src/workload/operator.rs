@@ -9,10 +9,10 @@ use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::ChainId;
 
 use super::Workload;
-use super::charter::is_adoption_late;
 use crate::archive::UPGRADED;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
+use crate::features::charter::workload::is_adoption_late;
 use crate::orders::{Order, OrderNumber};
 use crate::runtime::prng::{Chance, Prng};
 
@@ -26,7 +26,7 @@ const SMALL: Chance = Chance::percent(35);
 const OLDER: Chance = Chance::percent(30);
 
 /// When the first order for each chain is due. Only the first front-end is the operator's.
-pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTreeMap<ChainId, u64> {
+pub(crate) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTreeMap<ChainId, u64> {
     let latest_us = UPGRADE_US_MAX.min(context.scenario.faulty_ms * 1_000 / 2);
     let latest_us = latest_us / if context.scenario.sealing { 2 } else { 1 };
     let chains = context.cluster.chains.iter().filter(|_| client == 0 && context.scenario.upgrades);
@@ -82,7 +82,7 @@ impl Workload {
         Some(self.operation(context, to, institution, action))
     }
 
-    pub(super) fn set_rules(&mut self, chain: ChainId, context: &Context) -> Action {
+    pub(crate) fn set_rules(&mut self, chain: ChainId, context: &Context) -> Action {
         if context.scenario.sealing {
             return self.rules_for_sealing(chain, context);
         }

@@ -23,7 +23,7 @@ impl Workload {
         users.into_iter().map(issue).collect()
     }
 
-    pub(super) fn pay_merchant(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn pay_merchant(&mut self, context: &mut Context) -> Option<Order> {
         let chain = self.directory.some_chain(&mut self.prng)?;
         let (credit, _) = self.directory.some_merchant(&mut self.prng)?;
         let asset = asset_of(credit);
@@ -37,7 +37,7 @@ impl Workload {
         self.merchant_pays(context, PaymentKind::Refund)
     }
 
-    pub(super) fn payout(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn payout(&mut self, context: &mut Context) -> Option<Order> {
         self.merchant_pays(context, PaymentKind::Payout)
     }
 
@@ -61,7 +61,7 @@ impl Workload {
         Some(self.order(context, &payment))
     }
 
-    pub(super) fn transfer_across(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn transfer_across(&mut self, context: &mut Context) -> Option<Order> {
         let from = self.directory.some_chain(&mut self.prng)?;
         let to = self.directory.some_chain(&mut self.prng)?;
         let debit = self.directory.some_user(from, &mut self.prng)?;
@@ -81,7 +81,7 @@ impl Workload {
         Some(self.order(context, &payment))
     }
 
-    pub(super) fn redeem(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn redeem(&mut self, context: &mut Context) -> Option<Order> {
         let chain = self.directory.some_chain(&mut self.prng)?;
         let debit = self.directory.some_user(chain, &mut self.prng)?;
         let credit = AccountId::issuer(debit.institution(), asset_of(debit), chain);
@@ -90,7 +90,7 @@ impl Workload {
         Some(self.order(context, &payment))
     }
 
-    pub(super) fn between_merchants(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn between_merchants(&mut self, context: &mut Context) -> Option<Order> {
         let (debit, _) = self.directory.some_merchant(&mut self.prng)?;
         let (credit, _) = self.directory.some_merchant(&mut self.prng)?;
         let pence = self.prng.between(1, REFUND_PENCE_MAX);

@@ -22,7 +22,7 @@ use crate::runtime::prng::Chance;
 /// Longest time of the holds that end within a run.
 pub const SHORT_HOLD_MS_MAX: u64 = 4_000;
 /// Time of the others.
-pub(super) const LONG_HOLD_MS: u64 = 86_400_000;
+pub(crate) const LONG_HOLD_MS: u64 = 86_400_000;
 const KEY_MS_MAX: u64 = 40_000;
 /// A refund, hold, capture, void or split has a key.
 const KEYED: Chance = Chance::percent(25);
@@ -115,7 +115,7 @@ impl Workload {
     }
 
     /// Some short holds take about all of the payer's money.
-    pub(super) fn hold(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn hold(&mut self, context: &mut Context) -> Option<Order> {
         let mut payment = self.pay_merchant(context)?.payment()?;
         let mut duration_ms = self.prng.between(1, SHORT_HOLD_MS_MAX);
         match self.prng.below(10) {
@@ -180,7 +180,7 @@ impl Workload {
     }
 
     /// Some splits have legs that the payer can afford one by one, but not together.
-    pub(super) fn split(&mut self, context: &mut Context) -> Option<Order> {
+    pub(crate) fn split(&mut self, context: &mut Context) -> Option<Order> {
         let payment = self.pay_merchant(context)?.payment()?;
         let most = if self.prng.below(8) == 0 { 900 } else { 30 };
         let mut legs = Vec::new();
@@ -193,7 +193,7 @@ impl Workload {
         Some(self.order_for(context, &payment, Purpose::Split(legs)))
     }
 
-    pub(super) fn order_for(
+    pub(crate) fn order_for(
         &mut self,
         context: &Context,
         payment: &Payment,
@@ -212,7 +212,7 @@ impl Workload {
     }
 
     /// The order of the right institution, with the owner's signature if it needs one.
-    pub(super) fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
+    pub(crate) fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
         let record = PaymentRecord::from(payment);
         let (sponsored, owner) = match terms.purpose {
             Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {
@@ -230,7 +230,7 @@ impl Workload {
     }
 
     /// One text is frequent, so that different payers use it.
-    pub(super) fn key(&mut self) -> CallerKey {
+    pub(crate) fn key(&mut self) -> CallerKey {
         let number = if self.prng.below(6) == 0 { 0 } else { self.prng.bits() };
         let key = CallerKey::new(&format!("order {number}"), self.prng.below(KEY_MS_MAX));
         CallerKey { alias: self.prng.happens(WITH_ALIAS).then_some(!key.hash), ..key }
@@ -247,7 +247,7 @@ impl Workload {
     }
 
     /// Often all or half, so that parts sum to exactly the whole.
-    pub(super) fn part_of(&mut self, whole: Amount) -> Amount {
+    pub(crate) fn part_of(&mut self, whole: Amount) -> Amount {
         match self.prng.below(5) {
             0 => whole,
             1 | 2 => Amount::new(whole.get() / 2),
@@ -255,11 +255,11 @@ impl Workload {
         }
     }
 
-    pub(super) fn pence(&mut self, low: u64, high: u64) -> Amount {
+    pub(crate) fn pence(&mut self, low: u64, high: u64) -> Amount {
         Amount::new(self.prng.between(low, high).into())
     }
 
-    pub(super) fn mostly_recent<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+    pub(crate) fn mostly_recent<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         let last = *self.prng.pick(&[1, 3, 3, 10, usize::MAX])?;
         self.prng.pick(&items[items.len().saturating_sub(last)..])
     }
@@ -280,6 +280,6 @@ fn transfer_to_return<'a>(context: &'a Context, instead: &Payment) -> Option<&'a
     transfers.nth(usize::from(age % 3))
 }
 
-pub(super) fn parts(order: &Order) -> Option<(Payment, Terms)> {
+pub(crate) fn parts(order: &Order) -> Option<(Payment, Terms)> {
     Some((order.payment()?, order.terms.as_deref()?.clone()))
 }

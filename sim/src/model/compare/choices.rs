@@ -11,10 +11,10 @@ use tributary_routing::RouteTable;
 use tributary_types::codec::{Decode, DecodeError, Reader, decode_exact};
 use tributary_types::{AssetId, Encode as _};
 
-use crate::model::charter::Notice;
+use crate::features::charter::model::Notice;
+use crate::features::clearing::model::{Party, Scheme, ShareOrder};
+use crate::features::compliance::model::Update;
 use crate::model::choices::{Choices, KeyRow, SealedRows, Told};
-use crate::model::clearing::{Party, Scheme, ShareOrder};
-use crate::model::compliance::Update;
 use crate::model::growth::Note;
 use crate::model::terms::Refunded;
 use crate::model::{Difference, Model};

@@ -10,9 +10,9 @@ use tributary_types::{AccountId, AssetId, ChainId, Position, SlotRange, TimeMs};
 
 use super::Note;
 use super::former_owners::FormerOwner;
+use crate::features::compliance::model::Executed;
 use crate::model::chain::Chain;
 use crate::model::choices::Told;
-use crate::model::compliance::Executed;
 use crate::model::difference::{Difference, expect};
 use crate::model::holder::Account;
 use crate::model::terms::{Hold, Key, Refunded};

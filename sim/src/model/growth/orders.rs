@@ -55,11 +55,11 @@ impl Plan {
 
 impl Chain {
     /// A step may have ended in this block. Whether the ledger's receipt has this code tells that.
-    pub(in crate::model) fn is_refused_for_step(&self, code: OutcomeCode) -> bool {
+    pub(crate) fn is_refused_for_step(&self, code: OutcomeCode) -> bool {
         self.plan.had_step && self.block.is_chosen(code)
     }
 
-    pub(in crate::model) fn has_open_orders(&self) -> bool {
+    pub(crate) fn has_open_orders(&self) -> bool {
         !self.plan.moves.is_empty()
             || self.plan.added.values().any(|(_, status)| *status == Status::Joining)
             || self.is_refused_for_step(OutcomeCode::RegistryConflict)

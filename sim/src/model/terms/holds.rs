@@ -19,7 +19,7 @@ pub struct Hold {
 
 impl Chain {
     /// The money of an account that only captures can spend.
-    pub(in crate::model) fn held(&self, account: AccountId) -> u128 {
+    pub(crate) fn held(&self, account: AccountId) -> u128 {
         let holds = self.terms.holds.values().filter(|hold| hold.payment.debit == account);
         holds.map(|hold| hold.rest).sum()
     }

@@ -7,8 +7,8 @@ use tributary_types::{
     Receipt, Slot, SlotRange, TimeMs,
 };
 
-use super::quotes::between_ends;
 use super::{Request, TermsState, check_period};
+use crate::features::exchange::model::quotes::between_ends;
 use crate::model::chain::{Chain, Refused, SignedPayment, replay};
 use crate::model::choices::KeyRow;
 use crate::model::difference::Difference;
@@ -97,7 +97,7 @@ impl Key {
 impl TermsState {
     /// A slot can return without a key that has expired by a faster chain's clock. If a page here still
     /// has that key, it answers until its time is over here too.
-    pub(super) fn key_of(&self, scope: Scope, time: TimeMs) -> Option<&Key> {
+    pub(crate) fn key_of(&self, scope: Scope, time: TimeMs) -> Option<&Key> {
         let stayed =
             self.key_pages.iter().flatten().filter(|it| it.scope == scope && time < it.until);
         self.keys.get(&scope.tag()).or_else(|| stayed.max_by_key(|it| it.until))
@@ -172,7 +172,7 @@ impl Chain {
     }
 
     /// The entry that marks the quote with this hash as used.
-    pub(super) fn key_of_quote(&self, signed: SignedPayment<'_>, hash: u128, until: TimeMs) -> Key {
+    pub(crate) fn key_of_quote(&self, signed: SignedPayment<'_>, hash: u128, until: TimeMs) -> Key {
         let scope = Scope::of(signed, hash);
         Key {
             scope: Scope { institution: scope.payer.institution(), is_quote: true, ..scope },
@@ -191,7 +191,7 @@ impl Chain {
     }
 
     /// With sealed pages, keys and references each have the whole room.
-    pub(super) fn check_room_for_key(&mut self, new: &Key) -> Result<(), Refused> {
+    pub(crate) fn check_room_for_key(&mut self, new: &Key) -> Result<(), Refused> {
         let (limits, are_apart) = (&self.current.limits, self.version().has_sealed_pages);
         let is_own = |it: &&Key| it.scope.institution == new.scope.institution;
         let shares_room = |it: &&Key| !are_apart || it.is_reference() == new.is_reference();
@@ -213,7 +213,7 @@ impl Chain {
     }
 
     /// A key is kept with the same outcomes as an id.
-    pub(super) fn keep_key(&mut self, new: Key, code: OutcomeCode) {
+    pub(crate) fn keep_key(&mut self, new: Key, code: OutcomeCode) {
         if is_kept(code) {
             self.terms.keys.insert(new.scope.tag(), Key { code, ..new });
         }

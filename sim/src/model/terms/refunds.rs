@@ -77,7 +77,7 @@ const fn time_paid(paid: &Payment, proof: &ProvedPayment) -> TimeMs {
 
 impl TermsState {
     /// Whether this waiting refund has proved its payment.
-    pub(in crate::model) fn names_payment(&self, refund: PaymentId) -> bool {
+    pub(crate) fn names_payment(&self, refund: PaymentId) -> bool {
         self.pending.get(&refund).is_some_and(|it| it.refund_of.is_some())
     }
 
@@ -110,7 +110,7 @@ impl Chain {
     }
 
     /// `whole` leads from the payer of the refund to its payee, with the amount that is sent.
-    pub(super) fn sum_after_exchange(
+    pub(crate) fn sum_after_exchange(
         &mut self,
         whole: &Payment,
         terms: &ExchangeRefund,
@@ -122,7 +122,7 @@ impl Chain {
         self.sum_after(whole, received_by_exchange(&terms.original), last, terms.refunded_before)
     }
 
-    pub(super) fn keep_sum(&mut self, sum: Refunded) {
+    pub(crate) fn keep_sum(&mut self, sum: Refunded) {
         self.terms.refunded.insert((sum.payer, sum.id), (sum, false));
     }
 

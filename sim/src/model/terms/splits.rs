@@ -58,7 +58,7 @@ impl Chain {
     }
 
     /// Pays a further leg, a fee or a seizure as the next late outcome.
-    pub(in crate::model) fn pay_added_leg(&mut self, leg: &Payment, link: Link) {
+    pub(crate) fn pay_added_leg(&mut self, leg: &Payment, link: Link) {
         let position = self.block.late_position();
         let paid = linked(self.move_money(leg, position), link);
         self.ids.remember(leg.id, Content::Leg, paid.code, position);

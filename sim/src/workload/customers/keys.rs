@@ -95,7 +95,7 @@ impl Workload {
 
     /// Mostly the signatures of `needed` signers or more. Otherwise one is missing, repeated, of a
     /// stranger, or for another message.
-    pub(in crate::workload) fn sign(
+    pub(crate) fn sign(
         &mut self,
         signers: &Signers,
         needed: u16,
