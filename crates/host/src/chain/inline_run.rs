@@ -3,7 +3,6 @@
 
 use std::time::Instant;
 
-use tributary_replica::store::LogWrite;
 use tributary_replica::{Effect, Replica, Reply};
 use tributary_types::Encode as _;
 
@@ -54,10 +53,10 @@ impl ChainDriver {
         self.advance_inline();
     }
 
-    /// The small log write at which an inline run has stopped, with its number.
-    pub(super) fn left_write(&self) -> Option<(u64, &LogWrite)> {
+    /// The number of the small log write at which an inline run has stopped.
+    pub(super) fn left_write(&self) -> Option<u64> {
         let Some(Effect::Persist(number, write)) = &self.left_effect else { return None };
-        (self.is_running() && self.may_bypass_log_thread(write)).then_some((*number, write))
+        (self.is_running() && self.may_bypass_log_thread(write)).then_some(*number)
     }
 
     /// That write is durable.
