@@ -52,13 +52,18 @@ struct UntypedNames {
 
 impl Identity {
     pub fn new(id: Option<PaymentId>, key: Option<Text>) -> Result<Self, Problem> {
+        Self::check(id, key.as_ref())?;
+        Ok(Self { id, key })
+    }
+
+    pub fn check(id: Option<PaymentId>, key: Option<&Text>) -> Result<(), Problem> {
         if id.is_none() && key.is_none() {
             return Err(Code::IdempotencyMissing.because(
                 "send an idempotency key, such as your order's number, or a UUIDv7 as `id`: \
                  only then can you repeat the request without paying twice. A key expires after 24 hours",
             ));
         }
-        Ok(Self { id, key })
+        Ok(())
     }
 
     /// Demands neither id nor key, because the gateway has derived the request's idempotency key.
@@ -69,6 +74,7 @@ impl Identity {
 
 impl Submission {
     /// Gives the request the id and the key of `identity`.
+    #[inline]
     pub fn new(request: impl Into<Request>, currency: AssetCode, identity: Identity) -> Self {
         let mut request = request.into();
         if let Some(id) = identity.id {
@@ -191,11 +197,13 @@ impl Submission {
 
     /// Submits a batch without checking rights. One payer's payments execute in order, if all have terms or
     /// none. Returns each result that needs more than the standard reply, ascending by index.
+    /// `are_bare` tells that [`Self::is_bare`] holds for all, which saves two passes over them.
     pub async fn send_all(
         all: &[Self],
+        are_bare: bool,
         caller: &Caller,
     ) -> Result<Vec<(usize, Result<Payment, Problem>)>, Problem> {
-        if all.iter().any(|it| it.texts.is_some()) {
+        if !are_bare && all.iter().any(|it| it.texts.is_some()) {
             texts::store(all, caller, 0).await?;
         }
         let (client, deadline) = (caller.client(), caller.deadline());
@@ -203,6 +211,9 @@ impl Submission {
         for (index, (submission, result)) in
             all.iter().zip(client.submit_with_causes(all).await).enumerate()
         {
+            if are_bare && paid_now(&result).is_some() {
+                continue;
+            }
             // Reading the fees of a whole batch would take longer than paying it.
             let reads_fees = submission.has_fee_max();
             if reads_fees || submission.simply_paid(&result).is_none() {
@@ -214,6 +225,14 @@ impl Submission {
         others.sort_unstable_by_key(|it| it.index);
         texts::finish(all, &mut others, caller).await;
         Ok(others.into_iter().map(|it| (it.index, it.result)).collect())
+    }
+
+    /// Whether it is a plain payment with no texts to store, fees to read or names to warn of.
+    pub const fn is_bare(&self) -> bool {
+        matches!(self.purpose(), Purpose::Plain)
+            && self.texts.is_none()
+            && self.untyped.is_none()
+            && !self.has_fee_max()
     }
 
     const fn has_fee_max(&self) -> bool {

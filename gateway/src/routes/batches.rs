@@ -9,6 +9,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use tokio::time::timeout_at;
+use tributary_client::new_payment_ids;
 use utoipa::ToSchema;
 
 use super::payments::NewPayment;
@@ -24,6 +25,8 @@ use crate::server::input::{JsonBody, KeyHeader};
 /// A larger batch gets all its memory at once, which saves copies.
 const SMALL_BATCH: usize = 1_024;
 const RESULT_BYTES_USUAL: usize = 448;
+/// Payments whose names are resolved together. They fit the processor's cache.
+const CHUNK_PAYMENTS: usize = 64;
 
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "it only describes the reply")]
@@ -60,14 +63,16 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].idempotency_key")));
     }
     let has_terms = |it: &NewPayment| has_key(it) || it.document.is_some() || it.fee_max.is_some();
-    if let Some(index) = payments.iter().position(|it| has_terms(it) != has_terms(&payments[0])) {
+    if !payments.first().is_some_and(has_key)
+        && let Some(index) = payments.iter().position(|it| has_terms(it) != has_terms(&payments[0]))
+    {
         let has_fee_max = payments[0].fee_max.is_some() || payments[index].fee_max.is_some();
         let field = if has_fee_max { "fee_max" } else { "document" };
         let rule = format!("in a batch without keys, either all payments have a {field}, or none");
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].{field}")));
     }
-    let (submissions, problems) = prepare(payments, &caller).await?;
-    let others = Submission::send_all(&submissions, &caller).await?;
+    let Prepared { submissions, are_bare, problems } = prepare(payments, &caller).await?;
+    let others = Submission::send_all(&submissions, are_bare, &caller).await?;
     let reply = Reply { json: results(&submissions, others, problems), _reservation: caller.room };
     let headers = [(header::CONTENT_TYPE, "application/json")];
     Ok((StatusCode::MULTI_STATUS, headers, Bytes::from_owner(reply)).into_response())
@@ -119,30 +124,63 @@ fn write_result(result: Result<Payment, Problem>, json: &mut Vec<u8>) {
     serde_json::to_writer(json, &result).expect("no map has other keys than text");
 }
 
+struct Prepared {
+    submissions: Vec<Submission>,
+    are_bare: bool,
+    problems: Indexed<Problem>,
+}
+
+impl Prepared {
+    #[inline]
+    fn add(&mut self, result: Result<Submission, Problem>, caller: &Caller) {
+        let allowed = result.as_ref().map_or(Ok(()), |it| it.check_rights(caller));
+        if let Err(problem) = allowed {
+            return self.refuse(problem);
+        }
+        self.are_bare &= result.as_ref().map_or(true, Submission::is_bare);
+        match result {
+            Ok(submission) => self.submissions.push(submission),
+            Err(problem) => self.refuse(problem),
+        }
+    }
+
+    fn refuse(&mut self, problem: Problem) {
+        self.problems.push((self.count(), problem));
+    }
+
+    const fn count(&self) -> usize {
+        self.submissions.len() + self.problems.len()
+    }
+
+    /// Adds payments until one needs the cluster. Mostly the gateway knows all names.
+    fn add_known(&mut self, payments: &mut [NewPayment], caller: &Caller) {
+        for chunk in payments.chunks_mut(CHUNK_PAYMENTS) {
+            caller.api.names.known.resolve(chunk.iter_mut().flat_map(NewPayment::typed_accounts));
+            for (id, payment) in new_payment_ids(chunk.len()).into_iter().zip(chunk) {
+                let Some(resolved) = payment.resolve(caller).now_or_never() else { return };
+                let key = payment.idempotency_key.take();
+                self.add(resolved.and_then(|it| payment.submission(caller, it, id, key)), caller);
+            }
+        }
+    }
+}
+
 /// Finds all accounts. If the cluster does not tell one, nothing is submitted: a payer's later
 /// payments would overtake that one.
-async fn prepare(
-    payments: Vec<NewPayment>,
-    caller: &Caller,
-) -> Result<(Vec<Submission>, Indexed<Problem>), Problem> {
-    let (mut submissions, mut problems) = (Vec::with_capacity(payments.len()), Vec::new());
-    let mut add = |result: Result<Submission, Problem>| match result {
-        Ok(submission) => match submission.check_rights(caller) {
-            Ok(()) => submissions.push(submission),
-            Err(problem) => problems.push((submissions.len() + problems.len(), problem)),
-        },
-        Err(problem) => problems.push((submissions.len() + problems.len(), problem)),
-    };
-    // Mostly the gateway knows all names, and then nothing needs to wait.
-    let known = payments.iter().map_while(|it| it.prepare(caller).now_or_never().map(&mut add));
-    let rest = &payments[known.count()..];
+async fn prepare(mut payments: Vec<NewPayment>, caller: &Caller) -> Result<Prepared, Problem> {
+    let submissions = Vec::with_capacity(payments.len());
+    let mut prepared = Prepared { submissions, are_bare: true, problems: Vec::new() };
+    prepared.add_known(&mut payments, caller);
+    let rest = &payments[prepared.count()..];
     if !rest.is_empty() {
         let rest = timeout_at(caller.deadline(), Box::pin(look_up(rest, caller))).await;
-        rest.map_err(|late| unanswered(Code::NoAnswer, &late))??.into_iter().for_each(add);
+        for result in rest.map_err(|late| unanswered(Code::NoAnswer, &late))?? {
+            prepared.add(result, caller);
+        }
     }
-    match problems.iter().position(|(_, problem)| problem.0.kind.status >= 500) {
-        Some(index) => Err(problems.swap_remove(index).1),
-        None => Ok((submissions, problems)),
+    match prepared.problems.iter().position(|(_, problem)| problem.0.kind.status >= 500) {
+        Some(index) => Err(prepared.problems.swap_remove(index).1),
+        None => Ok(prepared),
     }
 }
 

@@ -7,8 +7,8 @@ use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 use tributary_client::{
-    AccountId, AccountName, Amount, AssetCode, AssetId, DocumentFingerprint, PaymentDraft,
-    PaymentId, Reference, new_payment_id, reference_of,
+    AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, DocumentFingerprint,
+    PaymentDraft, PaymentId, Reference, new_payment_id, reference_of,
 };
 use tributary_database::texts::{Description, Metadata};
 use tributary_reports::payees::Address;
@@ -150,6 +150,14 @@ pub async fn create_directly(
     created.await.into_response()
 }
 
+/// The ids of what a [`NewPayment`] names.
+#[derive(Clone, Copy)]
+pub(super) struct Resolved {
+    payer: AccountId,
+    payee: AccountId,
+    asset: AssetId,
+}
+
 impl NewPayment {
     pub fn with_key(self, KeyHeader(header): KeyHeader) -> Result<Self, Problem> {
         match (header, &self.idempotency_key) {
@@ -164,11 +172,16 @@ impl NewPayment {
     }
 
     pub async fn prepare(&self, caller: &Caller) -> Result<Submission, Problem> {
+        let resolved = self.resolve(caller).await?;
+        self.submission(caller, resolved, new_payment_id(), self.idempotency_key.clone())
+    }
+
+    pub(super) async fn resolve(&self, caller: &Caller) -> Result<Resolved, Problem> {
         if self.to.is_some() || self.payee_name.is_some() {
             let rule = "`to` and `payee_name` come together, and not in a batch";
             return Err(Code::InvalidRequest.because(rule).at("to"));
         }
-        let identity = Identity::new(self.id, self.idempotency_key.clone())?;
+        Identity::check(self.id, self.idempotency_key.as_ref())?;
         let (payer, payee) = self.parties();
         caller.require(scope(self.kind, payer))?;
         if self.kind == Kind::Transfer {
@@ -178,8 +191,21 @@ impl NewPayment {
         let (payer, payee) =
             (payer.find(caller, self.kind).await?, payee.find(caller, self.kind).await?);
         let (payer, payee) = with_issuer(caller, payer, payee, asset);
+        Ok(Resolved { payer, payee, asset })
+    }
+
+    /// `new_id` is used if the caller sent none. `key` is this payment's, moved or cloned.
+    #[inline]
+    pub(super) fn submission(
+        &self,
+        caller: &Caller,
+        Resolved { payer, payee, asset }: Resolved,
+        new_id: PaymentId,
+        key: Option<Text>,
+    ) -> Result<Submission, Problem> {
+        let identity = Identity::new(self.id, key)?;
         let draft = PaymentDraft::from(tributary_client::Payment {
-            id: self.id.unwrap_or_else(new_payment_id),
+            id: self.id.unwrap_or(new_id),
             kind: self.kind.into(),
             debit: payer,
             credit: payee,
@@ -222,6 +248,17 @@ impl NewPayment {
     fn untyped_names(&self) -> impl Iterator<Item = (Side, AccountName)> {
         let parties = <[Party; 2]>::from(self.parties()).into_iter();
         parties.filter_map(|it| Some((it.side, it.untyped_name(self.kind)?)))
+    }
+
+    /// Payer and payee, if the kind alone decides their classes.
+    pub(super) fn typed_accounts(&mut self) -> impl Iterator<Item = (AccountClass, &mut Account)> {
+        let (customer, merchant) = match self.kind {
+            Kind::Payment => (self.payer.as_mut(), self.payee.as_mut()),
+            Kind::Payout => (self.payee.as_mut(), self.payer.as_mut()),
+            Kind::Transfer | Kind::Issue | Kind::Redeem => (None, None),
+        };
+        let customer = customer.map(|it| (AccountClass::User, &mut it.0));
+        customer.into_iter().chain(merchant.map(|it| (AccountClass::Hf, &mut it.0)))
     }
 
     fn parties(&self) -> (Party, Party) {

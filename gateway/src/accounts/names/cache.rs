@@ -4,9 +4,12 @@
 //! step takes long, and a name that is used often stays.
 
 use std::hash::{BuildHasher as _, RandomState};
+use std::hint::black_box;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tributary_client::{AccountClass, AccountId, AccountName};
+
+use crate::accounts::Account;
 
 const SET_NAMES_MAX: usize = 16;
 
@@ -14,42 +17,81 @@ const SET_NAMES_MAX: usize = 16;
 type Set = Vec<(AccountName, AccountId)>;
 
 pub struct NameCache {
-    sets: Box<[Mutex<Set>]>,
+    sets: Mutex<Vec<Set>>,
+    set_count: usize,
     hasher: RandomState,
 }
 
 impl NameCache {
     pub fn new(names_max: usize) -> Self {
-        let sets = (0..names_max.div_ceil(SET_NAMES_MAX)).map(|_| Mutex::default());
-        Self { sets: sets.collect(), hasher: RandomState::new() }
+        let set_count = names_max.div_ceil(SET_NAMES_MAX);
+        Self {
+            sets: Mutex::new(vec![Set::new(); set_count]),
+            set_count,
+            hasher: RandomState::new(),
+        }
     }
 
     pub fn get(&self, class: AccountClass, name: &AccountName) -> Option<AccountId> {
-        let mut set = self.set_of(name);
-        let index = set.iter().rposition(|(own, id)| own == name && id.class() == class)?;
-        let id = set[index].1;
-        if index + 1 < set.len() {
-            set[index..].rotate_left(1);
+        let index = self.index_of(name);
+        find(&mut self.sets()[index], class, name)
+    }
+
+    /// Replaces each known name by its id. It holds the lock throughout, so pass few at a time.
+    pub fn resolve<'a>(&self, accounts: impl Iterator<Item = (AccountClass, &'a mut Account)>) {
+        let named: Vec<_> = accounts
+            .filter_map(|(class, it)| Some((self.index_of(&it.name()?), class, it)))
+            .collect();
+        let mut sets = self.sets();
+        // Prefetches the sets: in so short a loop, the processor's cache misses overlap.
+        for (index, ..) in &named {
+            black_box(sets[*index].last().copied());
         }
-        Some(id)
+        for (index, class, account) in named {
+            if let Some(id) = account.name().and_then(|it| find(&mut sets[index], class, &it)) {
+                *account = Account::Id(id);
+            }
+        }
     }
 
     pub fn insert(&self, name: AccountName, id: AccountId) {
-        let mut set = self.set_of(&name);
+        let index = self.index_of(&name);
+        let mut sets = self.sets();
+        let set = &mut sets[index];
         if set.contains(&(name, id)) {
             return;
         }
         if set.len() == SET_NAMES_MAX {
             set.remove(0);
+        } else if set.is_empty() {
+            // Most sets of a sparse cache never get a second name.
+            set.reserve_exact(1);
         }
         set.push((name, id));
     }
 
-    fn set_of(&self, name: &AccountName) -> MutexGuard<'_, Set> {
-        let index = self.hasher.hash_one(name) % self.sets.len() as u64;
-        let set = &self.sets[usize::try_from(index).expect("below the number of sets")];
-        set.lock().unwrap_or_else(PoisonError::into_inner)
+    fn index_of(&self, name: &AccountName) -> usize {
+        let index = self.hasher.hash_one(name) % self.set_count as u64;
+        usize::try_from(index).expect("below the number of sets")
     }
+
+    fn sets(&self) -> MutexGuard<'_, Vec<Set>> {
+        self.sets.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Also marks the name as the most recently used.
+fn find(
+    set: &mut [(AccountName, AccountId)],
+    class: AccountClass,
+    name: &AccountName,
+) -> Option<AccountId> {
+    let index = set.iter().rposition(|(own, id)| own == name && id.class() == class)?;
+    let id = set[index].1;
+    if index + 1 < set.len() {
+        set[index..].rotate_left(1);
+    }
+    Some(id)
 }
 
 #[cfg(test)]
@@ -64,9 +106,18 @@ mod tests {
     }
 
     #[test]
+    fn only_a_name_of_the_wanted_class_is_replaced() {
+        let (cache, (name, id)) = (NameCache::new(64), named(AccountClass::Hf, 0));
+        cache.insert(name, id);
+        let mut accounts = [Account::Name(name); 2];
+        cache.resolve([AccountClass::User, AccountClass::Hf].into_iter().zip(&mut accounts));
+        assert_eq!(accounts, [Account::Name(name), Account::Id(id)]);
+    }
+
+    #[test]
     fn a_full_cache_stays_full_and_keeps_the_names_in_use() {
         let (cache, (shop, shop_id)) = (NameCache::new(64), named(AccountClass::Hf, 0));
-        let count = || cache.sets.iter().map(|set| set.lock().unwrap().len()).sum::<usize>();
+        let count = || cache.sets().iter().map(Vec::len).sum::<usize>();
         cache.insert(shop, shop_id);
         assert_eq!(cache.get(AccountClass::User, &shop), None);
         for number in 0..2_000 {
