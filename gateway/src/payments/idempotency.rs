@@ -37,16 +37,13 @@ fn bare(text: &str) -> Option<String> {
 }
 
 fn quote(text: &str) -> String {
-    if !text.bytes().any(|byte| matches!(byte, b'"' | b'\\')) {
-        return ["\"", text, "\""].concat();
-    }
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
-    for character in text.chars() {
-        if matches!(character, '"' | '\\') {
-            quoted.push('\\');
-        }
-        quoted.push(character);
+    // Without an early exit, many bytes are compared at once.
+    if text.bytes().fold(false, |found, byte| found | matches!(byte, b'"' | b'\\')) {
+        quoted.push_str(&text.replace('\\', r"\\").replace('"', r#"\""#));
+    } else {
+        quoted.push_str(text);
     }
     quoted.push('"');
     quoted

@@ -219,7 +219,10 @@ impl TryFrom<String> for Text {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        match text.chars().count() {
+        // A text has no more characters than bytes, so only a long one needs counting.
+        let is_short = text.len() <= TEXT_CHARACTERS_MAX;
+        let length = if is_short { text.len() } else { text.chars().count() };
+        match length {
             1..=TEXT_CHARACTERS_MAX => Ok(Self(text)),
             count => {
                 Err(format!("it must have 1 to {TEXT_CHARACTERS_MAX} characters, not {count}"))
