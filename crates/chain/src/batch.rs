@@ -181,7 +181,8 @@ impl Decode for Batch {
     const BYTES_MIN: usize = 2 + 4 + 32 + 12 + 64;
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut batch = Self::decode_up_to_attachments(reader)?;
-        (batch.owner_signatures, batch.terms) = attachments::decode(reader)?;
+        let (owner_signatures, terms) = attachments::decode(reader)?;
+        batch.owner_signatures = owner_signatures;
         batch.signature = Signature::decode(reader)?;
         let ascending =
             batch.owner_signatures.windows(2).all(|pair| pair[0].payment < pair[1].payment);
@@ -192,13 +193,13 @@ impl Decode for Batch {
         if !ascending || beyond {
             return Err(DecodeError::Invalid { what: "owner signature order", value: 0 });
         }
-        if !terms::is_in_order(&batch.terms, batch.payments.len()) {
+        if !terms.is_in_order(batch.payments.len()) {
             return Err(DecodeError::Invalid { what: "order of terms", value: 0 });
         }
-        let (found, limit) = (batch.payments_and_legs(), BATCH_PAYMENTS_MAX);
+        let (found, limit) = (batch.payments.len() + terms.further_legs, BATCH_PAYMENTS_MAX);
         if found > limit {
             return Err(DecodeError::TooMany { what: "payments and legs", found, limit });
         }
-        Ok(batch)
+        Ok(Self { terms: terms.list, ..batch })
     }
 }

@@ -6,6 +6,7 @@
 mod content;
 mod encoding;
 pub(crate) mod list;
+mod summary;
 
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
@@ -16,6 +17,7 @@ use tributary_types::{
 
 pub use self::content::contents;
 pub use self::list::TermsOfAll;
+pub use self::summary::TermsSummary;
 use crate::certificate::Certificate;
 pub use crate::features::exchange::path::{
     ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, by_accounts, end_to_end,
@@ -245,6 +247,7 @@ impl Terms {
 
     /// The legs besides the payment's own. Each counts as a payment in the limits of requests,
     /// batches and blocks.
+    #[inline]
     #[must_use]
     pub fn further_legs(&self) -> usize {
         self.purpose.exchange().map_or(self.purpose.legs().len(), |it| it.quotes.len())

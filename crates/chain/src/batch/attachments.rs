@@ -21,9 +21,9 @@ pub(super) fn encode(signatures: &[OwnerSignature], terms: &[PaymentTerms], out:
 
 pub(super) fn decode(
     reader: &mut Reader<'_>,
-) -> Result<(Vec<OwnerSignature>, Vec<PaymentTerms>), DecodeError> {
+) -> Result<(Vec<OwnerSignature>, list::DecodedTerms), DecodeError> {
     let (bytes, count) = read_up_to_terms(reader)?;
-    let terms = PaymentTerms::decode_each(reader, count)?;
+    let terms = list::decode(reader, count)?;
     let count = bytes.len() / OwnerSignature::BYTES_MIN;
     Ok((OwnerSignature::decode_each(&mut Reader::new(bytes), count)?, terms))
 }

@@ -1,7 +1,7 @@
 //! The canonical bytes of lists of terms.
 //!
 //! Most entries have nothing but an idempotency key, and take several times more memory than bytes.
-//! So they are read in one step, and buffers are sized for them.
+//! So they are read and written in one step, and buffers are sized for them.
 
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, encode_count};
 
@@ -46,20 +46,46 @@ impl Decode for PaymentTerms {
     }
 
     fn decode_each(reader: &mut Reader<'_>, count: usize) -> Result<Vec<Self>, DecodeError> {
-        let fitting = (reader.remaining() / KEY_ENTRY_BYTES).min(BATCH_PAYMENTS_MAX);
-        let mut list = Vec::with_capacity(count.min(fitting));
-        for _ in 0..count {
-            match take_key_entry(reader) {
-                // Unlike `push`, this builds the large value in its place.
-                Some((payment, key)) => list.extend(std::iter::once_with(|| Self {
-                    payment,
-                    terms: Terms::new(Some(key), Purpose::Plain),
-                })),
-                None => list.push(Self::decode(reader)?),
-            }
-        }
-        Ok(list)
+        decode(reader, count).map(|decoded| decoded.list)
     }
+}
+
+/// A list with what a batch checks of it, so that it need not be read again.
+pub(crate) struct DecodedTerms {
+    pub list: Vec<PaymentTerms>,
+    pub further_legs: usize,
+    ascends: bool,
+}
+
+impl DecodedTerms {
+    /// As [`super::is_in_order`].
+    pub fn is_in_order(&self, payments: usize) -> bool {
+        self.ascends && self.list.last().is_none_or(|last| (last.payment as usize) < payments)
+    }
+}
+
+pub(crate) fn decode(reader: &mut Reader<'_>, count: usize) -> Result<DecodedTerms, DecodeError> {
+    let fitting = (reader.remaining() / KEY_ENTRY_BYTES).min(BATCH_PAYMENTS_MAX);
+    let mut list = Vec::with_capacity(count.min(fitting));
+    let (mut further_legs, mut ascends, mut last) = (0, true, None);
+    for _ in 0..count {
+        let before: Option<u32> = last;
+        if let Some((payment, key)) = take_key_entry(reader) {
+            last = Some(payment);
+            // Unlike `push`, this builds the large value in its place.
+            list.extend(std::iter::once_with(move || PaymentTerms {
+                payment,
+                terms: Terms::new(Some(key), Purpose::Plain),
+            }));
+        } else {
+            let entry = PaymentTerms::decode(reader)?;
+            last = Some(entry.payment);
+            further_legs += entry.terms.further_legs();
+            list.push(entry);
+        }
+        ascends &= before < last;
+    }
+    Ok(DecodedTerms { list, further_legs, ascends })
 }
 
 /// Reads over `count` entries, and returns the sum of their further legs.
@@ -76,7 +102,23 @@ pub(crate) fn skip(reader: &mut Reader<'_>, count: usize) -> Result<usize, Decod
 #[inline]
 fn encode_entry(payment: u32, terms: &Terms, out: &mut Vec<u8>) {
     payment.encode(out);
-    terms.encode(out);
+    let Terms {
+        key: Some(key),
+        purpose: Purpose::Plain,
+        document: None,
+        joint_signature: None,
+        fee_max: None,
+        approval: None,
+    } = terms
+    else {
+        return terms.encode(out);
+    };
+    out.push(if key.alias.is_some() { KEY_AND_ALIAS } else { KEY });
+    key.encode(out);
+    if let Some(alias) = key.alias {
+        alias.encode(out);
+    }
+    out.push(PLAIN);
 }
 
 /// Takes the next entry if it has nothing but a key. Otherwise the reader stays where it is.

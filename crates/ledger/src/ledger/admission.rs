@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX};
 use tributary_chain::body::{BODY_BYTES_MAX, BODY_PAYMENTS_MAX};
-use tributary_chain::terms::{self, Purpose, QUOTES_MAX, SPLIT_LEGS_MAX};
+use tributary_chain::terms::{Purpose, QUOTES_MAX, SPLIT_LEGS_MAX, TermsSummary};
 use tributary_chain::{Action, Batch, Body};
 use tributary_types::{ChainId, InstitutionId, OutcomeCode, PaymentKind, PublicKey};
 
@@ -191,7 +191,8 @@ fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
         return Err(AdmissionError::Empty);
     }
     check_count("operations", batch.operations.len(), BATCH_OPERATIONS_MAX)?;
-    check_count("payments", batch.payments_and_legs(), BATCH_PAYMENTS_MAX)?;
+    let terms = TermsSummary::of(&batch.terms, batch.payments.len());
+    check_count("payments", batch.payments.len() + terms.further_legs, BATCH_PAYMENTS_MAX)?;
     let mut lowest = 0;
     for (index, entry) in (0..).zip(&batch.owner_signatures) {
         if entry.payment < lowest || entry.payment as usize >= batch.payments.len() {
@@ -201,10 +202,14 @@ fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
     }
     let verifications = batch.operations.iter().map(|it| it.action.verifications());
     check_count("keys and signatures of signers", verifications.sum(), BATCH_OPERATIONS_MAX)?;
-    if !terms::is_in_order(&batch.terms, batch.payments.len()) {
+    if !terms.is_in_order {
         return Err(AdmissionError::Terms);
     }
-    check_count("bytes of terms", terms::bytes_max(&batch.terms), BATCH_TERMS_BYTES_MAX)?;
+    check_count("bytes of terms", terms.bytes_max, BATCH_TERMS_BYTES_MAX)?;
+    // Each quote counts as a further leg too.
+    if terms.further_legs == 0 {
+        return Ok(());
+    }
     let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
     let quotes =
         batch.terms.iter().filter_map(|it| Some(it.terms.purpose.exchange()?.quotes.len()));
