@@ -9,8 +9,8 @@ use tributary_chain::Batch;
 use tributary_chain::batch::{
     BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX, OwnerSignature,
 };
-use tributary_chain::terms::{self, PaymentTerms};
-use tributary_decisions::router::request_part::{RequestPart, payment_index};
+use tributary_chain::terms::PaymentTerms;
+use tributary_decisions::router::request_part::{PartSummary, RequestPart, payment_index};
 use tributary_routing::routing_account;
 use tributary_types::{AccountId, ChainId};
 use tributary_wire::BatchOutcomes;
@@ -28,8 +28,7 @@ const BATCH_BYTES_MAX: usize = 3 << 20;
 pub(crate) struct QueuedPart {
     pub part: RequestPart,
     pub urgency: Urgency,
-    /// Canonical bytes of the part in a batch.
-    pub bytes: usize,
+    pub summary: PartSummary,
     pub result_sender: oneshot::Sender<PartResult>,
     /// The part's share of the queue's capacity, held until it has its outcomes.
     pub permit: OwnedSemaphorePermit,
@@ -47,6 +46,7 @@ pub(crate) struct BatchBuilder {
     /// Canonical bytes of `joined`.
     pub bytes: usize,
     pub is_urgent: bool,
+    pub needs_version_8: bool,
 }
 
 /// What is left of a part once its items are in `joined`.
@@ -65,24 +65,30 @@ impl BatchBuilder {
         self.payments_and_legs < BATCH_PAYMENTS_MAX && self.bytes < BATCH_BYTES_MAX
     }
 
-    pub fn has_room_for(&self, part: &RequestPart, bytes: usize) -> bool {
+    pub fn has_room_for(
+        &self,
+        part: &RequestPart,
+        PartSummary { bytes, terms }: PartSummary,
+    ) -> bool {
         self.joined.operations.len() + part.operations.len() <= BATCH_OPERATIONS_MAX
-            && self.payments_and_legs + part.payments_and_legs() <= BATCH_PAYMENTS_MAX
-            && self.terms_bytes + terms::bytes_max(&part.terms) <= BATCH_TERMS_BYTES_MAX
+            && self.payments_and_legs + part.payments.len() + terms.further_legs
+                <= BATCH_PAYMENTS_MAX
+            && self.terms_bytes + terms.bytes_max <= BATCH_TERMS_BYTES_MAX
             && self.bytes + bytes <= BATCH_BYTES_MAX
     }
 
     pub fn add(&mut self, queued: QueuedPart) {
-        let QueuedPart { part, urgency, bytes, result_sender, permit } = queued;
+        let QueuedPart { part, urgency, summary, result_sender, permit } = queued;
         if result_sender.is_closed() {
             // The request was cancelled, and its part was not sent yet.
             return;
         }
         let (operations, payments) = (part.operations.len(), part.payments.len());
         self.is_urgent |= urgency == Urgency::EndsPause;
-        self.bytes += bytes;
-        self.terms_bytes += terms::bytes_max(&part.terms);
-        self.payments_and_legs += part.payments_and_legs();
+        self.needs_version_8 |= summary.terms.need_version_8;
+        self.bytes += summary.bytes;
+        self.terms_bytes += summary.terms.bytes_max;
+        self.payments_and_legs += payments + summary.terms.further_legs;
         if self.parts.is_empty() {
             self.joined = part;
         } else {
@@ -130,8 +136,8 @@ impl BatchBuilder {
                 .collect();
             if accounts.is_disjoint(&blocked) {
                 let BatchedPart { result_sender, permit, .. } = batched;
-                let (bytes, urgency) = (part.bytes(), Urgency::MayWait);
-                self.add(QueuedPart { part, urgency, bytes, result_sender, permit });
+                let (summary, urgency) = (part.summary(), Urgency::MayWait);
+                self.add(QueuedPart { part, urgency, summary, result_sender, permit });
             } else {
                 blocked.extend(accounts);
                 distribute(vec![batched], Err(error.clone()));

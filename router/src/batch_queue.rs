@@ -22,7 +22,6 @@ use metrics::Gauge;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tributary_chain::terms;
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_service::keys;
 use tributary_types::{Hash, InstitutionId, SigningKey};
@@ -163,11 +162,11 @@ impl BatchQueue {
         urgency: Urgency,
     ) -> Result<oneshot::Receiver<PartResult>, RouterError> {
         let (result_sender, result) = oneshot::channel();
-        let (parts, bytes) = (self.parts.clone(), part.bytes());
+        let (parts, summary) = (self.parts.clone(), part.summary());
         self.capacity.request(part.item_count(), move |grant| {
             match (grant, parts.try_reserve()) {
                 (Ok(permit), Ok(place)) => {
-                    place.send(QueuedPart { part, urgency, bytes, result_sender, permit });
+                    place.send(QueuedPart { part, urgency, summary, result_sender, permit });
                 }
                 // The request may be cancelled by now.
                 _ => drop(result_sender.send(Err(OVERLOADED))),
@@ -193,7 +192,8 @@ impl BatchSender {
         } {
             let pause_end = self.wait_for_turn().await;
             let mut builder = BatchBuilder::default();
-            let is_alone = first.part.must_go_alone(self.takes_terms, self.has_version_8);
+            let is_alone =
+                first.part.must_go_alone(first.summary, self.takes_terms, self.has_version_8);
             builder.add(first);
             if !is_alone {
                 left_over = self.fill(&mut builder, pause_end).await;
@@ -259,6 +259,8 @@ impl BatchSender {
                 return metric::set(&self.gauge, self.capacity.taken());
             }
         };
+        let (has_terms, needs_version_8) =
+            (!builder.joined.terms.is_empty(), builder.needs_version_8);
         let Some((batch, parts)) = builder.sign(self.chain.id(), &self.signer).await else {
             return metric::set(&self.gauge, self.capacity.taken());
         };
@@ -270,8 +272,6 @@ impl BatchSender {
         let (chain, gauge, capacity) =
             (Arc::clone(&self.chain), self.gauge.clone(), Arc::clone(&self.capacity));
         self.in_flight.spawn(async move {
-            let (has_terms, needs_version_8) =
-                (!batch.terms.is_empty(), terms::need_version_8(&batch.terms));
             let result = chain.submit_after(batch, earlier, aliases).await;
             drop(open);
             let (is_executed, request_count) = (result.is_ok(), parts.len());
@@ -293,8 +293,8 @@ impl BatchSender {
                 Err(_) if builder.is_urgent || Instant::now() >= pause_end => return None,
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
-            if !builder.has_room_for(&queued.part, queued.bytes)
-                || queued.part.must_go_alone(self.takes_terms, self.has_version_8)
+            if !builder.has_room_for(&queued.part, queued.summary)
+                || queued.part.must_go_alone(queued.summary, self.takes_terms, self.has_version_8)
             {
                 return Some(queued);
             }
@@ -324,6 +324,7 @@ mod tests {
     use tributary_chain::Operation;
     use tributary_chain::batch::{BATCH_PAYMENTS_MAX, OwnerSignature};
     use tributary_chain::operation::{Action, InstitutionEntry, RegistryChange};
+    use tributary_chain::terms;
     use tributary_types::payment::Payment;
     use tributary_types::{
         AccountClass, AccountId, AccountName, Amount, AssetId, ChainId, PaymentId, PaymentKind,
@@ -447,9 +448,9 @@ mod tests {
         let large = RequestPart { operations: vec![operation; 2_000], ..RequestPart::default() };
         let mut builder = BatchBuilder::default();
         let small = part(1);
-        assert!(builder.has_room_for(&small, small.bytes()));
-        builder.bytes += small.bytes();
-        assert!(!builder.has_room_for(&large, large.bytes()), "{} bytes", large.bytes());
+        assert!(builder.has_room_for(&small, small.summary()));
+        builder.bytes += small.summary().bytes;
+        assert!(!builder.has_room_for(&large, large.summary()), "{:?}", large.summary());
     }
 
     #[test]

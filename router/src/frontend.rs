@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tributary_chain::SealedBatch;
 use tributary_chain::batch::OwnerSignature;
-use tributary_chain::terms::{PaymentTerms, further_legs};
+use tributary_chain::terms::PaymentTerms;
 use tributary_decisions::router::redirects::moved_version;
 use tributary_decisions::router::split_request::SplitRequest;
 use tributary_decisions::router::validation::{check_operations, check_payments, check_terms};
@@ -166,8 +166,8 @@ impl FrontEndHandler {
         terms: Vec<PaymentTerms>,
     ) -> Result<DecodedRequest, RouterError> {
         check_payments(&records, &signatures)?;
-        check_terms(records.len(), &terms)?;
-        self.admission.take_quota(peer, records.len() + further_legs(&terms))?;
+        let payments_and_legs = check_terms(records.len(), &terms)?;
+        self.admission.take_quota(peer, payments_and_legs)?;
         Ok(self.split(|routes| {
             SplitRequest::payments(records, signatures, terms, routes, self.queues_per_chain)
         }))

@@ -16,7 +16,7 @@ use std::num::NonZero;
 
 use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
-use tributary_chain::terms::{self, PaymentTerms};
+use tributary_chain::terms::{PaymentTerms, TermsSummary};
 use tributary_types::{AccountId, ChainId, Decode as _, Encode as _, PaymentRecord};
 
 /// Identifies a batch queue.
@@ -39,25 +39,29 @@ pub struct RequestPart {
     pub terms: Vec<PaymentTerms>,
 }
 
+/// What a batch queue asks about a part. It is found once, when the part is queued.
+#[derive(Debug, Clone, Copy)]
+pub struct PartSummary {
+    /// Size of the items in a batch, in canonical bytes.
+    pub bytes: usize,
+    pub terms: TermsSummary,
+}
+
 impl RequestPart {
     #[must_use]
     pub fn item_count(&self) -> usize {
         self.operations.len() + self.payments.len()
     }
 
-    /// Size of the items in a batch, in canonical bytes.
     #[must_use]
-    pub fn bytes(&self) -> usize {
+    pub fn summary(&self) -> PartSummary {
         let operations: usize = self.operations.iter().map(|it| it.to_bytes().len()).sum();
-        operations
+        let terms = TermsSummary::of(&self.terms, self.payments.len());
+        let bytes = operations
             + self.payments.len() * PaymentRecord::BYTES
             + self.owner_signatures.len() * OwnerSignature::BYTES_MIN
-            + terms::bytes_max(&self.terms)
-    }
-
-    #[must_use]
-    pub fn payments_and_legs(&self) -> usize {
-        self.payments.len() + terms::further_legs(&self.terms)
+            + terms.bytes_max;
+        PartSummary { bytes, terms }
     }
 
     #[must_use]
@@ -71,11 +75,16 @@ impl RequestPart {
     }
 
     /// Whether a node may refuse a whole batch because of this part. It then gets a batch of its own.
-    /// The arguments tell what the chain's rules are known to have.
+    /// The flags tell what the chain's rules are known to have.
     #[must_use]
-    pub fn must_go_alone(&self, takes_terms: bool, has_version_8: bool) -> bool {
+    pub fn must_go_alone(
+        &self,
+        summary: PartSummary,
+        takes_terms: bool,
+        has_version_8: bool,
+    ) -> bool {
         !self.terms.is_empty() && !takes_terms
-            || !has_version_8 && terms::need_version_8(&self.terms)
+            || !has_version_8 && summary.terms.need_version_8
             || self.operations.iter().any(|it| !it.action.is_of_first_release())
     }
 }

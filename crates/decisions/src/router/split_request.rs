@@ -169,10 +169,11 @@ impl SplitRequest {
                     let signature = OwnerSignature { payment, ..signatures[found] };
                     part.owner_signatures.push(signature);
                 }
-                if let Some(terms) = terms::find(terms, payment_index(index)).cloned() {
-                    part.terms
-                        .push(PaymentTerms { payment: payment_index(part.payments.len()), terms });
-                }
+                let (payment, found) =
+                    (payment_index(part.payments.len()), terms::find(terms, payment_index(index)));
+                // Unlike `push`, this builds the large value in its place.
+                part.terms
+                    .extend(found.iter().map(|&it| PaymentTerms { payment, terms: it.clone() }));
                 part.payments.push(records[index]);
             }
             Items::Operations { operations, .. } => {

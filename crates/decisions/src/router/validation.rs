@@ -6,7 +6,7 @@
 
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::operation::Target;
-use tributary_chain::terms::{self, PaymentTerms};
+use tributary_chain::terms::{PaymentTerms, TermsSummary};
 use tributary_chain::{Action, Operation};
 use tributary_routing::{RouteError, RouteTable, route, route_account};
 use tributary_types::payment::RecordError;
@@ -38,17 +38,19 @@ pub fn check_payments(
     }
 }
 
-/// Checks the terms of a request with `payments` payments.
+/// Checks the terms of a request with `payments` payments. Returns the number of payments and legs.
 ///
 /// # Errors
 /// [`RouterError::Malformed`] if they are out of order, too large, or have too many legs.
-pub fn check_terms(payments: usize, list: &[PaymentTerms]) -> Result<(), RouterError> {
-    if !terms::is_in_order(list, payments) {
+pub fn check_terms(payments: usize, list: &[PaymentTerms]) -> Result<usize, RouterError> {
+    let terms = TermsSummary::of(list, payments);
+    if !terms.is_in_order {
         let rule = format!("must ascend strictly, and belong to the {payments} payments");
         return Err(malformed("terms", rule));
     }
-    check_count("bytes of terms", terms::bytes_max(list), BATCH_TERMS_BYTES_MAX)?;
-    check_count("payments and legs", payments + terms::further_legs(list), REQUEST_PAYMENTS_MAX)
+    check_count("bytes of terms", terms.bytes_max, BATCH_TERMS_BYTES_MAX)?;
+    check_count("payments and legs", payments + terms.further_legs, REQUEST_PAYMENTS_MAX)?;
+    Ok(payments + terms.further_legs)
 }
 
 /// Checks the size of an operation request.
