@@ -109,11 +109,11 @@ impl ChainQuotas {
             let legs = (batch.terms.iter())
                 .filter(|it| payments.get(it.payment as usize).is_some_and(is_new))
                 .map(|it| it.terms.further_legs());
-            let count = own.iter().filter(|it| is_new(it)).count() + legs.sum::<usize>();
-            if count > 0
+            if own.iter().any(is_new)
                 && !is_reserved(batch)
                 && let Some(buckets) = self.buckets_of(batch.institution)
             {
+                let count = own.iter().filter(|it| is_new(it)).count() + legs.sum::<usize>();
                 buckets.executed.overdraw(count, time);
             }
         }
