@@ -136,6 +136,25 @@ impl Batch {
         self.operations.len() + self.payments.len()
     }
 
+    /// The size that counts against limits. Unlike [`Encode::bytes_estimate`], it reads all terms.
+    #[must_use]
+    pub fn counted_bytes(&self) -> usize {
+        self.bytes_without_terms() + terms::bytes_max(&self.terms)
+    }
+
+    /// Whether [`Batch::counted_bytes`] is at most `bytes_max`. This is quick for a large batch too.
+    #[must_use]
+    pub fn fits(&self, bytes_max: usize) -> bool {
+        self.bytes_without_terms() <= bytes_max && self.counted_bytes() <= bytes_max
+    }
+
+    fn bytes_without_terms(&self) -> usize {
+        self.payments.len() * PaymentRecord::BYTES
+            + self.operations.len() * 160
+            + self.owner_signatures.len() * 68
+            + 160
+    }
+
     pub(crate) fn decode_without_attachments(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let batch = Self::decode_up_to_attachments(reader)?;
         skip_attachments(reader)?;
@@ -169,11 +188,7 @@ impl Encode for Batch {
     }
 
     fn bytes_estimate(&self) -> usize {
-        self.payments.len() * PaymentRecord::BYTES
-            + self.operations.len() * 160
-            + self.owner_signatures.len() * 68
-            + terms::bytes_max(&self.terms)
-            + 160
+        self.bytes_without_terms() + PaymentTerms::bytes_estimate_of_all(&self.terms)
     }
 }
 

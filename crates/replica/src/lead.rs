@@ -93,7 +93,7 @@ impl Replica {
         if self.lacks_certificates() {
             return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
         }
-        if self.pending.is_full(batch.bytes_estimate()) {
+        if self.pending.is_full(batch.counted_bytes()) {
             return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
         }
         let bytes = batch.to_bytes();

@@ -4,7 +4,6 @@
 use std::time::Instant;
 
 use tributary_replica::{Effect, Replica, Reply};
-use tributary_types::Encode as _;
 
 use super::driver::{ChainDriver, End, Outputs};
 use super::effects::{INLINE_BYTES_MAX, Progress};
@@ -19,7 +18,7 @@ impl ChainDriver {
         let is_small = match input {
             Input::Peer(PeerInput::Message { message, .. }) => message.is_light(INLINE_BYTES_MAX),
             Input::Request(Request::Submit { batch, .. }) => {
-                batch.owner_signatures.is_empty() && batch.bytes_estimate() <= INLINE_BYTES_MAX
+                batch.owner_signatures.is_empty() && batch.fits(INLINE_BYTES_MAX)
             }
             _ => false,
         };

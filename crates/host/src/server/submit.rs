@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tributary_chain::Batch;
 use tributary_decisions::quotas::cost_to_give_back;
 use tributary_transport::{FairLimit, Identity};
-use tributary_types::{AccountId, Encode as _, Hash, PublicKey};
+use tributary_types::{AccountId, Hash, PublicKey};
 use tributary_wire::node::{EARLIER_BATCHES_MAX, NodeError, Submitted};
 
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, Turn};
@@ -94,7 +94,7 @@ impl Admission {
         batch: Batch,
         owners: Vec<Option<PublicKey>>,
     ) -> Result<Batch, NodeError> {
-        let is_small = batch.bytes_estimate() <= VERIFIED_IN_PLACE_BYTES_MAX;
+        let is_small = batch.fits(VERIFIED_IN_PLACE_BYTES_MAX);
         let (batch, is_signed) = if is_small && batch.owner_signatures.is_empty() {
             let is_signed = self.signatures.admit(&self.cluster, &batch, &owners);
             (batch, is_signed)
