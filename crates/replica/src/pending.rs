@@ -271,6 +271,9 @@ fn assemble(
     encode_list(&clocks, &mut bytes);
     let mut body = Body { clocks, step, ..Body::default() };
     let mut requests = Requests::default();
+    // The log keeps these bytes, and so any spare capacity, beyond the next checkpoint.
+    let item_bytes: usize = deliveries.iter().chain(&batches).map(|it| it.bytes.len()).sum();
+    bytes.reserve_exact(2 * size_of::<u32>() + item_bytes);
     append_count(deliveries.len(), &mut bytes);
     for queued in &deliveries {
         bytes.extend_from_slice(&queued.bytes);
@@ -328,6 +331,7 @@ mod tests {
         push(&mut pending, 2, 1);
         let clocks = vec![ClockReport { validator: 0, time: TimeMs::new(5) }];
         let gathered = pending.gather(clocks);
+        assert_eq!(gathered.bytes.capacity(), gathered.bytes.len());
         assert_eq!(gathered.bytes, gathered.body.to_bytes());
         assert_eq!(gathered.requests.batches, [(Some(RequestId(1)), 3), (Some(RequestId(2)), 1)]);
         assert_eq!((pending.len(), pending.bytes()), (0, 0));
