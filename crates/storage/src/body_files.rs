@@ -204,9 +204,8 @@ impl BodyFiles {
             let bytes = |length: u64| usize::try_from(length).map_err(io::Error::other);
             let body_bytes = bytes(place.body_bytes)?;
             let length = body_bytes.saturating_add(bytes(place.outcomes_bytes)?);
-            let mut file = FileReader::open(&path, 0)?;
-            let (body, outcomes) = file.read(place.offset, length)?.split_at(body_bytes);
-            Ok((Bytes::copy_from_slice(body), Bytes::copy_from_slice(outcomes)))
+            let both = FileReader::open(&path, 0)?.into_bytes(place.offset, length)?;
+            Ok((both.slice(..body_bytes), both.slice(body_bytes..)))
         };
         let (body, outcomes) = read().map_err(|error| read_fault(&path, &error))?;
         if checksum(header, &body, &outcomes) != place.checksum {

@@ -126,6 +126,10 @@ impl Buffer {
     pub(crate) fn bytes(&mut self) -> &mut [u8] {
         &mut self.memory[self.start..][..self.length]
     }
+
+    pub(crate) fn freeze(self) -> bytes::Bytes {
+        bytes::Bytes::from(self.memory).slice(self.start..self.start + self.length)
+    }
 }
 
 /// The flag for open(2).

@@ -7,6 +7,8 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
+use bytes::Bytes;
+
 use crate::direct_io::{BLOCK_BYTES, BUFFER_BYTES, Buffer, direct_flag, split, supports_direct_io};
 
 /// Fewest bytes that a sequential reader reads from the device at a time.
@@ -114,6 +116,13 @@ impl FileReader {
         Ok(&self.buffer.bytes()[from..][..length])
     }
 
+    /// Like [`FileReader::read`], but the result owns the reader's buffer.
+    pub(crate) fn into_bytes(mut self, position: u64, length: usize) -> io::Result<Bytes> {
+        self.read(position, length)?;
+        let from = usize::try_from(position - self.held.start).map_err(io::Error::other)?;
+        Ok(self.buffer.freeze().slice(from..from + length))
+    }
+
     /// Fills the buffer with at least `length` bytes from `position` on, if the file has them.
     fn load(&mut self, position: u64, length: usize) -> io::Result<()> {
         let (block, before) = split(position);
@@ -163,9 +172,9 @@ mod tests {
             begins.push(new.append(part).unwrap());
             new.publish().unwrap();
             // Appended bytes can be read at once.
-            let mut reader = FileReader::open(path, 0).unwrap();
+            let reader = FileReader::open(path, 0).unwrap();
             let begin = begins[begins.len() - 1];
-            assert!(reader.read(begin, part.len()).unwrap() == part, "part at {begin}");
+            assert!(reader.into_bytes(begin, part.len()).unwrap() == *part, "part at {begin}");
         }
         new.finish().unwrap();
         assert!(fs::read(path).unwrap() == parts.concat());
