@@ -67,6 +67,8 @@ const INFO_LOG_FILES_MAX: usize = 2;
 /// Unwritten bytes after which RocksDB starts to write them back, so that syncs of the log do not
 /// wait behind a burst.
 const WRITE_BACK_BYTES: u64 = 1 << 20;
+/// A compaction allocates this for each file that it reads, however small. The default is 2 MiB.
+const COMPACTION_READ_BYTES: usize = 256 << 10;
 
 /// Memory that the database may take, sized for several processes per machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -343,6 +345,7 @@ pub(crate) fn options(limits: DatabaseLimits) -> Options {
     let mut options = engine_options();
     options.create_missing_column_families(true);
     options.set_atomic_flush(true);
+    options.set_compaction_readahead_size(COMPACTION_READ_BYTES);
     options.set_db_write_buffer_size(limits.write_buffer_bytes);
     options.set_max_total_wal_size(WAL_BYTES_MAX);
     options
