@@ -44,10 +44,7 @@ impl Block {
         stored: &StoredBlock,
         body: Result<Body, DecodeError>,
     ) -> Result<Self, StorageFault> {
-        let corrupt = |reason: String| StorageFault::Corrupt {
-            what: format!("block {} of chain {}", stored.header.height, stored.header.chain),
-            reason,
-        };
+        let corrupt = |reason: String| corrupt_block(&stored.header, reason);
         let body = body.map_err(|error| corrupt(error.to_string()))?;
         let outcomes =
             decode_exact(&stored.outcomes).map_err(|error| corrupt(error.to_string()))?;
@@ -170,6 +167,11 @@ impl Block {
         let about = all.filter(|(_, (subject, receipt))| !receipt.replay && is_about(subject, id));
         about.map(|(index, (subject, receipt))| (index, subject, receipt))
     }
+}
+
+pub(super) fn corrupt_block(header: &Header, reason: String) -> StorageFault {
+    let what = format!("block {} of chain {}", header.height, header.chain);
+    StorageFault::Corrupt { what, reason }
 }
 
 fn is_about(subject: &Subject<'_>, id: &PaymentId) -> bool {

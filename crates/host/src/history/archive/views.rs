@@ -1,14 +1,18 @@
 //! Pages of blocks for an explorer. Of accounts they show only the rows that the reader may read.
 
-use tributary_chain::Message;
+use tributary_chain::body::BODY_BATCHES_MAX;
 use tributary_chain::message::Statement;
+use tributary_chain::{Batch, Body, Message};
 use tributary_decisions::rights::Reader;
+use tributary_ledger::outcome::BlockOutcomes;
+use tributary_replica::store::StoredBlock;
+use tributary_types::codec::{self, Decode as _, DecodeError, decode_exact};
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::blocks::{BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows};
 
-use crate::history::archive::block::Block;
+use crate::history::archive::block::corrupt_block;
 use crate::history::archive::blocks::BlockReader;
-use crate::history::archive::history::{self, ReadError};
+use crate::history::archive::history::ReadError;
 
 /// A page ends with the block that brings its outcomes and rows to this number.
 const ITEMS_PER_PAGE_MAX: u64 = 200_000;
@@ -33,7 +37,10 @@ pub fn page(
     let limit = limit.min(if rows == WantedRows::All { 1 } else { PAGE_BLOCKS_MAX });
     let (mut page, mut items) = (Vec::new(), 0);
     for height in heights.take(limit as usize) {
-        let view = view(&*history::block(blocks, BlockHeight::new(height))?, reader, rows);
+        let (chain, height) = (blocks.chain(), BlockHeight::new(height));
+        let block = blocks.stored(height)?.ok_or(ReadError::Missing { chain, height })?;
+        let view = view(&block, reader, rows)
+            .map_err(|error| corrupt_block(&block.header, error.to_string()))?;
         items += view.outcomes + view.statements.iter().map(|it| it.row_count).sum::<u64>();
         page.push(view);
         if items >= ITEMS_PER_PAGE_MAX {
@@ -43,20 +50,24 @@ pub fn page(
     Ok(page)
 }
 
-fn view(block: &Block, reader: Reader, rows: WantedRows) -> BlockView {
-    let deliveries = &block.body.deliveries;
+/// The gateway's index asks for every block, so batches are only counted.
+fn view(block: &StoredBlock, reader: Reader, rows: WantedRows) -> Result<BlockView, DecodeError> {
+    let mut body = codec::Reader::new(&block.body);
+    let deliveries = Body::decode_up_to_batches(&mut body)?.deliveries;
+    let batches = body.count("batches", BODY_BATCHES_MAX, Batch::BYTES_MIN)?;
+    let outcomes: BlockOutcomes = decode_exact(&block.outcomes)?;
     let messages = deliveries.iter().flat_map(|it| it.messages.iter().map(|m| (it.source(), m)));
     let statements = messages.clone().filter_map(|(source, message)| match message {
         Message::Statement(it) => Some(statement(source, it, reader, rows)),
         _ => None,
     });
-    BlockView {
+    Ok(BlockView {
         header: block.header.clone(),
-        batches: block.body.batches.len() as u64,
-        outcomes: block.outcome_count() as u64,
+        batches: batches as u64,
+        outcomes: (outcomes.receipts.len() + outcomes.late.len()) as u64,
         messages: messages.count() as u64,
         statements: statements.collect(),
-    }
+    })
 }
 
 fn statement(source: ChainId, of: &Statement, reader: Reader, rows: WantedRows) -> StatementView {
@@ -97,6 +108,7 @@ mod tests {
         assert_eq!(heights(BlocksFrom::Before(at(2)), none), [1]);
         assert_eq!(heights(BlocksFrom::Before(at(u64::MAX)), none), [3, 2]);
         assert_eq!(heights(BlocksFrom::Newest, WantedRows::All), [3]);
+        assert!(blocks.cached(at(3)).is_none());
     }
 
     #[test]
