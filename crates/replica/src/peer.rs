@@ -76,7 +76,26 @@ canonical_enum!(PeerMessage, "peer message", {
     18 => BftClock((ClockNotice, u16)),
 });
 
+/// A [`PeerMessage::Raft`] up to the block at its end.
+struct RaftHead<'a>(&'a RaftMessage);
+
+impl Encode for RaftHead<'_> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        const RAFT_TAG: u8 = 1;
+        out.push(RAFT_TAG);
+        self.0.encode_head(out);
+    }
+}
+
 impl PeerMessage {
+    /// The encoding of a raft message with one block, in two parts. The second is the block, which
+    /// shares the log's memory. `None` for other messages.
+    #[must_use]
+    pub fn split_at_block(&self) -> Option<(impl Encode, bytes::Bytes)> {
+        let Self::Raft(message) = self else { return None };
+        Some((RaftHead(message), message.only_block()?))
+    }
+
     /// Whether it should overtake the messages with bodies.
     #[must_use]
     pub fn is_urgent(&self) -> bool {
@@ -392,5 +411,12 @@ mod tests {
         }
         expected.extend_from_slice(&[0; 1 + 8 + 4 + 1 + 4]);
         assert_eq!(raft.to_bytes(), expected);
+    }
+
+    #[test]
+    fn the_parts_of_an_append_are_its_encoding() {
+        let message = PeerMessage::Raft(RaftMessage::false_append(0, 1, 2, None, vec![7; 9]));
+        let (head, block) = message.split_at_block().unwrap();
+        assert_eq!([head.to_bytes(), block.to_vec()].concat(), message.to_bytes());
     }
 }

@@ -71,15 +71,16 @@ impl Frame {
     /// Appends the frame to a write buffer.
     pub fn put(&self, out: &mut BytesMut) {
         out.reserve(HEADER_BYTES + self.payload.len());
-        self.put_header(out);
+        self.put_header(&[], out);
         out.put_slice(&self.payload);
     }
 
-    /// Appends everything before the payload.
-    pub(crate) fn put_header(&self, out: &mut BytesMut) {
-        out.put_u32_le(u32::try_from(self.payload.len()).unwrap_or(u32::MAX));
+    /// Appends everything before the payload. The receiver gets `prefix` as the payload's beginning.
+    pub(crate) fn put_header(&self, prefix: &[u8], out: &mut BytesMut) {
+        out.put_u32_le(u32::try_from(prefix.len() + self.payload.len()).unwrap_or(u32::MAX));
         out.put_u64_le(self.number);
         out.put_u8(self.kind as u8);
+        out.put_slice(prefix);
     }
 
     /// Reads the next frame. A payload longer than the limit is refused before it is read.

@@ -265,7 +265,7 @@ async fn unix_sockets_close_with_their_connection() {
     assert!(reply.is_err(), "{reply:?}");
     // The message is never complete, so it gives the listener no reason of its own to close.
     let (mut part, payload) = (BytesMut::new(), vec![0; FRAME_BYTES_MAX].into());
-    Frame { kind: FrameKind::Message, number: 0, payload }.put_header(&mut part);
+    Frame { kind: FrameKind::Message, number: 0, payload }.put_header(&[], &mut part);
     let until_closed = async {
         while sockets.messages.write_all(&mut [IoSlice::new(&part)]).await.is_ok() {
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -246,7 +246,15 @@ impl PeerLink {
     /// # Errors
     /// [`SendError`]. The message is not sent.
     pub fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
-        self.queue_message(payload.into(), |session| &session.messages)
+        self.send_prefixed(Vec::new(), payload.into())
+    }
+
+    /// The same for a message in two parts: a few bytes, and a `rest` that links can share.
+    ///
+    /// # Errors
+    /// [`SendError`]. The message is not sent.
+    pub fn send_prefixed(&self, prefix: Vec<u8>, rest: Bytes) -> Result<(), SendError> {
+        self.queue_message(prefix, rest, |session| &session.messages)
     }
 
     /// The same for a small message to a node. It may overtake those of [`PeerLink::send`].
@@ -254,18 +262,21 @@ impl PeerLink {
     /// # Errors
     /// [`SendError`]. The message is not sent.
     pub fn send_urgent(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
-        self.queue_message(payload.into(), |it| it.urgent.as_ref().unwrap_or(&it.messages))
+        self.queue_message(Vec::new(), payload.into(), |it| {
+            it.urgent.as_ref().unwrap_or(&it.messages)
+        })
     }
 
     fn queue_message(
         &self,
+        prefix: Vec<u8>,
         payload: Bytes,
         queue: fn(&Session) -> &FrameSender,
     ) -> Result<(), SendError> {
         let session = self.session.borrow().clone();
         let session = session.ok_or(SendError::NotConnected(self.address()))?;
         let frame = Frame { kind: FrameKind::Message, number: 0, payload };
-        queue(&session).try_send(frame).map_err(|error| match error {
+        queue(&session).try_send_prefixed((prefix, frame)).map_err(|error| match error {
             NotQueued::Full => {
                 count(&self.stats.queue_full);
                 SendError::QueueFull(self.address())

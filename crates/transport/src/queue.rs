@@ -11,6 +11,9 @@ use tokio::sync::{Notify, mpsc};
 
 use crate::frame::Frame;
 
+/// A frame with the few bytes that are sent before its payload, as a part of it.
+pub(crate) type Prefixed = (Vec<u8>, Frame);
+
 /// Why a frame was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NotQueued {
@@ -23,7 +26,7 @@ pub(crate) enum NotQueued {
 /// The sending end. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct FrameSender {
-    frames: mpsc::Sender<Frame>,
+    frames: mpsc::Sender<Prefixed>,
     queued: Arc<Queued>,
     bytes_max: usize,
 }
@@ -31,7 +34,7 @@ pub(crate) struct FrameSender {
 /// The receiving end, for the writer.
 #[derive(Debug)]
 pub(crate) struct FrameReceiver {
-    frames: mpsc::Receiver<Frame>,
+    frames: mpsc::Receiver<Prefixed>,
     queued: Arc<Queued>,
 }
 
@@ -54,13 +57,17 @@ pub(crate) fn frame_queue(frames_max: usize, bytes_max: usize) -> (FrameSender, 
 impl FrameSender {
     /// Appends a frame, unless the queue is full.
     pub(crate) fn try_send(&self, frame: Frame) -> Result<(), NotQueued> {
+        self.try_send_prefixed((Vec::new(), frame))
+    }
+
+    pub(crate) fn try_send_prefixed(&self, (prefix, frame): Prefixed) -> Result<(), NotQueued> {
         let bytes = frame.payload.len();
         // Before the frame is queued, so that the receiver never subtracts more than was added.
         if self.queued.bytes.fetch_add(bytes, Ordering::Relaxed) > self.bytes_max {
             self.queued.bytes.fetch_sub(bytes, Ordering::Relaxed);
             return Err(NotQueued::Full);
         }
-        self.frames.try_send(frame).map_err(|error| {
+        self.frames.try_send((prefix, frame)).map_err(|error| {
             self.queued.bytes.fetch_sub(bytes, Ordering::Relaxed);
             match error {
                 TrySendError::Full(_) => NotQueued::Full,
@@ -74,7 +81,7 @@ impl FrameSender {
     pub(crate) async fn send(&self, frame: Frame) {
         if let Ok(place) = self.frames.reserve().await {
             self.queued.bytes.fetch_add(frame.payload.len(), Ordering::Relaxed);
-            place.send(frame);
+            place.send((Vec::new(), frame));
         }
     }
 
@@ -97,21 +104,21 @@ impl Drop for FrameReceiver {
 
 impl FrameReceiver {
     /// The next frame; `None` once all senders are dropped.
-    pub(crate) async fn recv(&mut self) -> Option<Frame> {
+    pub(crate) async fn recv(&mut self) -> Option<Prefixed> {
         let frame = self.frames.recv().await?;
         Some(self.taken(frame))
     }
 
     /// The next frame, if one is queued.
-    pub(crate) fn try_recv(&mut self) -> Option<Frame> {
+    pub(crate) fn try_recv(&mut self) -> Option<Prefixed> {
         let frame = self.frames.try_recv().ok()?;
         Some(self.taken(frame))
     }
 
-    fn taken(&self, frame: Frame) -> Frame {
+    fn taken(&self, (prefix, frame): Prefixed) -> Prefixed {
         self.queued.bytes.fetch_sub(frame.payload.len(), Ordering::Relaxed);
         self.queued.frame_taken.notify_one();
-        frame
+        (prefix, frame)
     }
 }
 

@@ -6,10 +6,9 @@ use quinn::VarInt;
 use tokio::task::yield_now;
 use tokio::time::timeout;
 
-use crate::frame::Frame;
 use crate::limits::{ACKNOWLEDGE_WAIT, WHOLE_BYTES_MIN, WRITE_BYTES_MAX};
 use crate::outgoing::Outgoing;
-use crate::queue::FrameReceiver;
+use crate::queue::{FrameReceiver, Prefixed};
 use crate::stats::{TransportStats, count_bytes};
 
 /// First byte of a unidirectional stream with one-way messages.
@@ -65,17 +64,17 @@ pub(crate) async fn write_frames(
 
 /// Copies queued frames into the buffer. Of a large frame only the header is copied. Its payload is
 /// returned, and is written after the buffer.
-fn gather(first: Frame, queue: &mut FrameReceiver, buffer: &mut BytesMut) -> Option<Bytes> {
-    let mut frame = first;
+fn gather(first: Prefixed, queue: &mut FrameReceiver, buffer: &mut BytesMut) -> Option<Bytes> {
+    let (mut prefix, mut frame) = first;
     loop {
+        frame.put_header(&prefix, buffer);
         if frame.payload.len() >= WHOLE_BYTES_MIN {
-            frame.put_header(buffer);
             return Some(frame.payload);
         }
-        frame.put(buffer);
+        buffer.extend_from_slice(&frame.payload);
         if buffer.len() >= WRITE_BYTES_MAX {
             return None;
         }
-        frame = queue.try_recv()?;
+        (prefix, frame) = queue.try_recv()?;
     }
 }

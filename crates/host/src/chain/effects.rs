@@ -72,7 +72,7 @@ impl ChainDriver {
         match effect {
             Effect::Persist(number, write) => self.persist(number, write),
             Effect::Send { to, message } => {
-                if !self.outputs.network.send(to, self.frame(&message), message.is_urgent()) {
+                if !self.send_to_peer(to, &message) {
                     self.metrics.peer_queue_full();
                     self.replica.handle_peer_unreachable(to);
                 }
@@ -199,8 +199,15 @@ impl ChainDriver {
         self.outputs.archive.send(job).map_err(|_| End::Gone)
     }
 
-    fn frame(&self, message: &PeerMessage) -> Vec<u8> {
-        PeerFrame::encode(self.chain, self.validator, message)
+    /// Returns false if the message is lost.
+    fn send_to_peer(&self, to: u16, message: &PeerMessage) -> bool {
+        let (network, chain, from) = (&self.outputs.network, self.chain, self.validator);
+        match message.split_at_block() {
+            Some((head, block)) => {
+                network.send_block(to, PeerFrame::encode(chain, from, &head), block)
+            }
+            None => network.send(to, PeerFrame::encode(chain, from, message), message.is_urgent()),
+        }
     }
 
     fn reply(&mut self, request: RequestId, reply: Reply) {

@@ -102,6 +102,13 @@ impl PeerNetwork {
         })
     }
 
+    /// Like [`Self::send`], for a frame that ends with a block. The block is not copied.
+    pub(crate) fn send_block(&self, to: u16, prefix: Vec<u8>, block: Bytes) -> bool {
+        let links = self.links.borrow();
+        let link = links.as_ref().and_then(|links| links.get(&to));
+        link.is_some_and(|link| link.send_prefixed(prefix, block).is_ok())
+    }
+
     /// Runs a task of this chain.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         self.runtime.spawn(task).abort_handle()

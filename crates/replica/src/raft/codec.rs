@@ -116,6 +116,24 @@ fn type_of(tag: u8) -> Result<MessageType, DecodeError> {
 
 impl Encode for RaftMessage {
     fn encode(&self, out: &mut Vec<u8>) {
+        let entry_heads = self.0.entries.len() * ENTRY_HEAD_BYTES;
+        out.reserve(Self::BYTES_MIN + self.0.context.len() + entry_heads + self.entries_bytes());
+        self.encode_head(out);
+        if let Some(last) = self.0.entries.last() {
+            out.extend_from_slice(&last.data);
+        }
+    }
+}
+
+impl RaftMessage {
+    /// The data of the entry, if there is exactly one.
+    pub(crate) fn only_block(&self) -> Option<Bytes> {
+        let [entry] = self.0.entries.as_slice() else { return None };
+        Some(entry.data.clone())
+    }
+
+    /// Encodes everything before the data of the last entry.
+    pub(crate) fn encode_head(&self, out: &mut Vec<u8>) {
         let message = &self.0;
         out.push(tag_of(message.msg_type));
         for number in [
@@ -187,15 +205,17 @@ fn decode_snapshot(reader: &mut Reader<'_>) -> Result<Snapshot, DecodeError> {
 /// Encoded bytes of an entry without its data.
 const ENTRY_HEAD_BYTES: usize = 1 + 8 + 8 + 4;
 
+/// Leaves out the data of the last entry.
 fn encode_entries(entries: &[Entry], out: &mut Vec<u8>) {
-    let data: usize = entries.iter().map(|entry| entry.data.len() + ENTRY_HEAD_BYTES).sum();
-    out.reserve(data + 4);
     length_of(entries.len()).encode(out);
-    for entry in entries {
+    for (number, entry) in (1..).zip(entries) {
         out.push(kind_of(entry.entry_type));
         entry.term.encode(out);
         entry.index.encode(out);
-        encode_bytes(&entry.data, out);
+        length_of(entry.data.len()).encode(out);
+        if number < entries.len() {
+            out.extend_from_slice(&entry.data);
+        }
     }
 }
 
