@@ -30,6 +30,8 @@ use crate::engine::{Committed, LogPosition};
 struct Queued {
     request: Option<RequestId>,
     item: Item,
+    /// Counted once, because that reads all terms.
+    outcomes: usize,
     /// Canonical bytes of the item, as the body will hold them.
     bytes: Vec<u8>,
 }
@@ -165,8 +167,8 @@ impl Pending {
         if let Item::Delivery(delivery) = &item {
             self.busy.insert(delivery.source());
         }
-        let queued = Queued { request: Some(request), item, bytes };
-        self.queue_outcomes += queued.item.outcomes();
+        let queued = Queued { request: Some(request), outcomes: item.outcomes(), item, bytes };
+        self.queue_outcomes += queued.outcomes;
         self.queue_bytes += queued.bytes.len();
         self.queue.push_back(queued);
     }
@@ -227,6 +229,7 @@ impl Pending {
                 taken.push(Queued {
                     request: None,
                     item: item.clone(),
+                    outcomes: item.outcomes(),
                     bytes: item.bytes_in_body(),
                 });
             }
@@ -237,10 +240,10 @@ impl Pending {
 
     /// Takes the item at this place of the queue, if a body of that size has room for it.
     fn take(&mut self, place: usize, size: &mut BodySize) -> Option<Queued> {
-        self.queue.get(place).filter(|it| size.has_room(&it.item, it.bytes.len()))?;
+        self.queue.get(place).filter(|it| size.has_room_for(it.outcomes, it.bytes.len()))?;
         let queued = self.queue.remove(place)?;
-        size.add(&queued.item, queued.bytes.len());
-        self.queue_outcomes -= queued.item.outcomes();
+        size.add_counted(&queued.item, queued.outcomes, queued.bytes.len());
+        self.queue_outcomes -= queued.outcomes;
         self.queue_bytes -= queued.bytes.len();
         Some(queued)
     }

@@ -64,16 +64,24 @@ impl BodySize {
     }
 
     pub fn add(&mut self, item: &Item, bytes: usize) {
+        self.add_counted(item, item.outcomes(), bytes);
+    }
+
+    pub(super) const fn add_counted(&mut self, item: &Item, outcomes: usize, bytes: usize) {
         match item {
             Item::Batch(_) => self.batches += 1,
             Item::Delivery(_) => self.deliveries += 1,
         }
-        self.outcomes += item.outcomes();
+        self.outcomes += outcomes;
         self.bytes += bytes;
     }
 
     pub fn has_room(self, item: &Item, bytes: usize) -> bool {
-        let fits = self.outcomes + item.outcomes() <= BODY_PAYMENTS_MAX
+        self.has_room_for(item.outcomes(), bytes)
+    }
+
+    pub(super) const fn has_room_for(self, outcomes: usize, bytes: usize) -> bool {
+        let fits = self.outcomes + outcomes <= BODY_PAYMENTS_MAX
             && self.bytes + bytes <= BODY_BYTES_MAX
             && self.deliveries < BODY_DELIVERIES_MAX
             && self.batches < BODY_BATCHES_MAX;
