@@ -157,9 +157,18 @@ impl Vote {
     /// # Errors
     /// [`CertificateError::UnknownValidator`] or [`CertificateError::WrongSignature`].
     pub fn verify(&self, set: &ValidatorSet, header_hash: &Hash) -> Result<(), CertificateError> {
+        self.verify_with(set, header_hash, &SignatureCheck::holds)
+    }
+
+    fn verify_with(
+        &self,
+        set: &ValidatorSet,
+        header_hash: &Hash,
+        holds: &dyn Fn(&SignatureCheck) -> bool,
+    ) -> Result<(), CertificateError> {
         let unknown = CertificateError::UnknownValidator(self.validator);
         let key = set.keys().get(usize::from(self.validator)).ok_or(unknown)?;
-        if key.verifies(header_hash, &self.signature) {
+        if holds(&SignatureCheck { key: *key, message: *header_hash, signature: self.signature }) {
             Ok(())
         } else {
             Err(CertificateError::WrongSignature(self.validator))
@@ -262,6 +271,20 @@ impl Certificate {
         header: &Header,
         registered: &ValidatorSet,
     ) -> Result<Vec<&ValidatorSet>, CertificateError> {
+        self.verify_with(cluster, header, registered, &SignatureCheck::holds)
+    }
+
+    /// As [`Certificate::verify_from`]. `holds` must equal [`SignatureCheck::holds`], but may use a cache.
+    ///
+    /// # Errors
+    /// [`CertificateError`] with the rule that fails.
+    pub fn verify_with(
+        &self,
+        cluster: &Hash,
+        header: &Header,
+        registered: &ValidatorSet,
+        holds: &dyn Fn(&SignatureCheck) -> bool,
+    ) -> Result<Vec<&ValidatorSet>, CertificateError> {
         let (mut set, mut later) = (registered, Vec::new());
         let unknown = self.successions.iter().filter(|it| it.next.version > registered.version);
         for succession in unknown {
@@ -274,7 +297,7 @@ impl Certificate {
         }
         self.check_quorum(header, set)?;
         let hash = header.hash(cluster);
-        self.votes.iter().try_for_each(|vote| vote.verify(set, &hash))?;
+        self.votes.iter().try_for_each(|vote| vote.verify_with(set, &hash, holds))?;
         Ok(later)
     }
 

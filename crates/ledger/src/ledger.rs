@@ -20,6 +20,7 @@ use tributary_types::{
 pub use self::admission::{AdmissionError, check_body_limits};
 
 use crate::collections::index_key::IndexKey;
+use crate::execute::owners::{InlineVerifier, SignatureVerifier};
 use crate::genesis::{ChainKind, Genesis, GenesisError, Parameters};
 use crate::hf::HfChain;
 use crate::outcome::{BlockOutcomes, receipts_root};
@@ -190,6 +191,18 @@ impl Ledger {
     /// # Errors
     /// The [`InboxError`] that execution would return.
     pub fn admit_delivery(&self, delivery: &Delivery) -> Result<DeliveryCheck, InboxError> {
+        self.admit_delivery_with(delivery, &InlineVerifier)
+    }
+
+    /// As [`Ledger::admit_delivery`]. `verifier` may remember the votes for execution.
+    ///
+    /// # Errors
+    /// The [`InboxError`] that execution would return.
+    pub fn admit_delivery_with(
+        &self,
+        delivery: &Delivery,
+        verifier: &dyn SignatureVerifier,
+    ) -> Result<DeliveryCheck, InboxError> {
         self.core.check_kinds(delivery)?;
         let channels = &self.core.channels;
         let source = delivery.source();
@@ -206,7 +219,7 @@ impl Ledger {
         if is_known && inbox.has_seen(header.height, &header.hash(self.cluster())) {
             return Ok(known);
         }
-        channels.try_examine(self.cluster(), delivery)?;
+        channels.try_examine(self.cluster(), delivery, verifier)?;
         Ok(if is_known { known } else { DeliveryCheck::Useful })
     }
 

@@ -253,7 +253,7 @@ impl Replica {
             self.pending.park(request, delivery, bytes.len());
             return;
         }
-        match self.ledger.admit_delivery(&delivery) {
+        match self.ledger.admit_delivery_with(&delivery, self.config.verifier.as_ref()) {
             Ok(DeliveryCheck::Useful) => {
                 let item = Item::Delivery(Box::new(delivery));
                 self.pending.push(request, item, bytes);

@@ -14,7 +14,9 @@
 //! 2^-128. All replicas get the same answers for the same batch. The order of the coefficients does
 //! not matter.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::sync::{Mutex, PoisonError};
 
 use blake3::{Hasher, OutputReader};
 use ed25519_zebra as zebra;
@@ -32,6 +34,8 @@ pub const JOINED_SIGNATURES_MAX: usize = 1_024;
 const RETRY_SIGNATURES_MAX: usize = 128;
 /// Fewest signatures for which a combined equation is cheaper than single ones.
 const JOINED_SIGNATURES_MIN: usize = 3;
+/// Searching this many signatures costs far less than verifying one.
+const RECENT_SIGNATURES_MAX: usize = 128;
 
 /// A signature to verify.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +52,28 @@ impl SignatureCheck {
     #[must_use]
     pub fn holds(&self) -> bool {
         self.key.verifies(&self.message, &self.signature)
+    }
+}
+
+/// The last valid signatures, for callers that meet the same ones within moments.
+#[derive(Debug, Default)]
+pub struct RecentSignatures(Mutex<VecDeque<SignatureCheck>>);
+
+impl RecentSignatures {
+    /// Always equals [`SignatureCheck::holds`].
+    #[must_use]
+    pub fn holds(&self, check: &SignatureCheck) -> bool {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if lock().contains(check) {
+            return true;
+        }
+        let holds = check.holds();
+        if holds {
+            let mut recent = lock();
+            recent.truncate(RECENT_SIGNATURES_MAX - 1);
+            recent.push_front(*check);
+        }
+        holds
     }
 }
 
@@ -135,6 +161,20 @@ mod tests {
         let mut bytes = [0; 16];
         Coefficients::of(checks).0.fill(&mut bytes);
         bytes
+    }
+
+    #[test]
+    fn only_the_last_valid_signatures_are_kept_and_each_once() {
+        let (signer, recent) = (SigningKey::from_seed([1; 32]), RecentSignatures::default());
+        for count in 1..=RECENT_SIGNATURES_MAX + 1 {
+            let message = Domain::Header.hash(&count.to_le_bytes());
+            let check =
+                SignatureCheck { key: signer.public(), message, signature: signer.sign(&message) };
+            assert!(recent.holds(&check));
+            assert!(!recent.holds(&SignatureCheck { message: Hash::ZERO, ..check }));
+            assert!(recent.holds(&check));
+            assert_eq!(recent.0.lock().unwrap().len(), count.min(RECENT_SIGNATURES_MAX));
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
-use tributary_types::{BlockHeight, ChainId, Hash, canonical, canonical_enum};
+use tributary_types::{BlockHeight, ChainId, Hash, SignatureCheck, canonical, canonical_enum};
 
 use super::{Delivery, SEEN_HEADERS_MAX, channels_root, extend_digest, message_hash};
 use crate::certificate::{Certificate, CertificateError, ValidatorSet, ValidatorSetError};
@@ -222,6 +222,20 @@ impl Inbox {
         own: ChainId,
         delivery: &Delivery,
     ) -> Result<Examined, InboxError> {
+        self.examine_with(cluster, own, delivery, &SignatureCheck::holds)
+    }
+
+    /// As [`Inbox::examine`]. See [`Certificate::verify_with`] for `holds`.
+    ///
+    /// # Errors
+    /// [`InboxError`] with the rule that fails.
+    pub fn examine_with(
+        &self,
+        cluster: &Hash,
+        own: ChainId,
+        delivery: &Delivery,
+        holds: &dyn Fn(&SignatureCheck) -> bool,
+    ) -> Result<Examined, InboxError> {
         if let Some(evidence) = &self.evidence {
             return Err(InboxError::Frozen(evidence.height()));
         }
@@ -236,7 +250,7 @@ impl Inbox {
             return Err(InboxError::WrongPath);
         }
         let later =
-            delivery.certificate.verify_from(cluster, &delivery.header, &self.validators)?;
+            delivery.certificate.verify_with(cluster, &delivery.header, &self.validators, holds)?;
         let header_hash = delivery.header.hash(cluster);
         let known = self.seen.get(&delivery.header.height);
         if known.is_some_and(|first| *first != header_hash) {

@@ -4,7 +4,7 @@ use rayon::prelude::*;
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use tributary_chain::Batch;
 use tributary_ledger::SignatureVerifier;
-use tributary_types::verify::JOINED_SIGNATURES_MAX;
+use tributary_types::verify::{JOINED_SIGNATURES_MAX, RecentSignatures};
 use tributary_types::{Hash, PublicKey, SignatureCheck, verify_all};
 
 use super::cache::SignatureCache;
@@ -19,6 +19,8 @@ const SIGNATURES_PER_CHUNK_MIN: usize = 128;
 pub struct SignaturePool {
     threads: ThreadPool,
     cache: SignatureCache,
+    /// Apart from `cache`, which costs nothing while it is empty.
+    votes: RecentSignatures,
     admission: SignatureMetrics,
     execution: SignatureMetrics,
 }
@@ -33,6 +35,7 @@ impl SignaturePool {
         Ok(Self {
             threads: ThreadPoolBuilder::new().num_threads(threads).thread_name(name).build()?,
             cache: SignatureCache::new(remembered_max),
+            votes: RecentSignatures::default(),
             admission: SignatureMetrics::new("admission"),
             execution: SignatureMetrics::new("execution"),
         })
@@ -101,6 +104,10 @@ impl SignaturePool {
 impl SignatureVerifier for SignaturePool {
     fn verify(&self, checks: &[SignatureCheck]) -> Vec<bool> {
         self.answer(checks, &self.execution)
+    }
+
+    fn verify_vote(&self, check: &SignatureCheck) -> bool {
+        self.votes.holds(check)
     }
 
     fn verify_recurring(&self, checks: &[SignatureCheck]) -> Vec<bool> {

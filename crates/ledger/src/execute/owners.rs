@@ -25,6 +25,11 @@ pub trait SignatureVerifier: Debug + Send + Sync {
     fn verify_recurring(&self, checks: &[SignatureCheck]) -> Vec<bool> {
         self.verify(checks)
     }
+
+    /// The same for one vote in a delivery, which admission and other chains verify too.
+    fn verify_vote(&self, check: &SignatureCheck) -> bool {
+        check.holds()
+    }
 }
 
 /// Verifies on the calling thread.

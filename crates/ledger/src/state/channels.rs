@@ -12,6 +12,7 @@ use tributary_types::codec::{Decode, Encode, Reader};
 use tributary_types::{ChainId, Domain, Hash};
 
 use crate::collections::number_set::NumberSet;
+use crate::execute::owners::SignatureVerifier;
 use crate::limits::OUTBOX_REQUESTS_MAX;
 use crate::refusal::RuleBroken;
 use crate::state::parts::{InvalidPage, Pages, Part};
@@ -101,8 +102,9 @@ impl Channels {
         &mut self,
         cluster: &Hash,
         delivery: &Delivery,
+        verifier: &dyn SignatureVerifier,
     ) -> Result<Examined, InboxError> {
-        let examined = self.try_examine(cluster, delivery);
+        let examined = self.try_examine(cluster, delivery, verifier);
         if let (Err(InboxError::Equivocation(_)), Some(channel)) =
             (&examined, self.get_mut(delivery.source()))
         {
@@ -116,10 +118,11 @@ impl Channels {
         &self,
         cluster: &Hash,
         delivery: &Delivery,
+        verifier: &dyn SignatureVerifier,
     ) -> Result<Examined, InboxError> {
         let source = delivery.source();
         let inbox = self.inbox(source).ok_or(InboxError::UnknownSource(source))?;
-        inbox.examine(cluster, self.own, delivery)
+        inbox.examine_with(cluster, self.own, delivery, &|check| verifier.verify_vote(check))
     }
 
     /// Drops the messages that the peer has acknowledged.
