@@ -17,6 +17,7 @@ use tributary_ledger::Genesis;
 use tributary_transport::witnesses::confirm_unless_raft;
 use tributary_transport::{Backoff, PeerLink};
 use tributary_types::ChainId;
+use tributary_types::verify::RecentSignatures;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::Query;
 use tributary_wire::witness::Committee;
@@ -41,6 +42,8 @@ pub struct ChainClient {
     leader_turn: AtomicUsize,
     /// The validators, while they are known to run the Byzantine-tolerant engine.
     committee: watch::Sender<Option<Arc<Committee>>>,
+    /// The channels that start at the chain carry the same certificates.
+    pub(crate) votes: RecentSignatures,
 }
 
 /// Why a request has no answer.
@@ -66,6 +69,7 @@ impl ChainClient {
             links: watch::Sender::new(links),
             leader_turn: AtomicUsize::new(0),
             committee: watch::Sender::new(None),
+            votes: RecentSignatures::default(),
         }
     }
 

@@ -95,7 +95,8 @@ impl ChannelRelay {
             if cursor.is_behind(&delivery) {
                 cursor = self.read_cursor(None).await?;
             }
-            match self.verifier.verify(&delivery).map_err(|error| error.to_string())? {
+            let verdict = self.verifier.verify_with(&delivery, &|it| self.source.votes.holds(it));
+            match verdict.map_err(|error| error.to_string())? {
                 Verdict::Certified => {}
                 Verdict::UnknownValidators => self.health.unverified(),
             }

@@ -14,7 +14,7 @@
 use thiserror::Error;
 use tributary_chain::channel::{channels_root, extend_digest, message_hash};
 use tributary_chain::{CertificateError, Delivery, Message, ValidatorSet};
-use tributary_types::{ChainId, Hash};
+use tributary_types::{ChainId, Hash, SignatureCheck};
 
 /// Checks the deliveries of one channel.
 #[derive(Debug, Clone)]
@@ -89,6 +89,18 @@ impl Verifier {
     /// # Errors
     /// [`VerifyError`] with the rule that it breaks.
     pub fn verify(&self, delivery: &Delivery) -> Result<Verdict, VerifyError> {
+        self.verify_with(delivery, &SignatureCheck::holds)
+    }
+
+    /// As [`Verifier::verify`]. `holds` must equal [`SignatureCheck::holds`], but may use a cache.
+    ///
+    /// # Errors
+    /// [`VerifyError`] with the rule that it breaks.
+    pub fn verify_with(
+        &self,
+        delivery: &Delivery,
+        holds: &dyn Fn(&SignatureCheck) -> bool,
+    ) -> Result<Verdict, VerifyError> {
         let (found_source, found_destination) = (delivery.source(), delivery.leaf.peer);
         if (found_source, found_destination) != (self.source, self.destination) {
             return Err(VerifyError::OtherChannel {
@@ -105,8 +117,9 @@ impl Verifier {
             return Err(VerifyError::WrongPath);
         }
         self.check_digest(delivery)?;
-        match delivery.certificate.verify(&self.cluster, &delivery.header, &self.validators) {
-            Ok(()) => Ok(Verdict::Certified),
+        let Delivery { certificate, header, .. } = delivery;
+        match certificate.verify_with(&self.cluster, header, &self.validators, holds) {
+            Ok(_) => Ok(Verdict::Certified),
             Err(CertificateError::WrongSet { .. }) => Ok(Verdict::UnknownValidators),
             Err(error) => Err(error.into()),
         }
