@@ -4,7 +4,6 @@
 //! there. While the payee is in a channel, two chains name each other. That ends with the id's
 //! window: the payer then gets the money back.
 
-use tributary_types::payment::Payment;
 use tributary_types::{ChainId, OutcomeCode, Position};
 
 use super::UserChain;
@@ -61,31 +60,5 @@ impl UserChain {
         self.transfers.pop(source);
         core.decide(block, &payment, receipt);
         Ok(())
-    }
-
-    /// `None` if `peer` cannot be asked now. Then nothing is changed.
-    fn send_on(
-        &mut self,
-        core: &mut Core,
-        source: ChainId,
-        peer: ChainId,
-        legs: &[Payment],
-    ) -> Option<()> {
-        if peer == core.rules.hf_chain || !self.can_ask_for(core, peer, legs.len()) {
-            return None;
-        }
-        if peer != source {
-            let totals = legs.iter().map(|leg| {
-                let (old, new) = (core.control(source, leg.asset)?, core.control(peer, leg.asset)?);
-                let returned = core.accounts.row(old).after_being_owed(leg.amount)?;
-                Some([(old, returned), (new, core.accounts.row(new).after_owing(leg.amount)?)])
-            });
-            for (control, totals) in totals.collect::<Option<Vec<_>>>()?.into_iter().flatten() {
-                core.accounts.row_mut(control).set_totals(totals);
-            }
-        }
-        legs.iter().for_each(|_| self.transfers.pop(source));
-        self.send_legs(core, peer, legs);
-        Some(())
     }
 }

@@ -19,7 +19,7 @@ use crate::collections::queue::Queue;
 use crate::execute::block::Block;
 use crate::execute::movement::{Movement, UserMovement, check_user_slot};
 use crate::execute::payment::moved;
-use crate::execute::permit::{Permit, Plan};
+use crate::execute::permit::{Permit, Plan, Token};
 use crate::features::exchange::remote::LastLeg;
 use crate::limits::UNANSWERED_MAX;
 use crate::refusal::{Refusal, RuleBroken};
@@ -224,7 +224,7 @@ impl UserChain {
     }
 
     /// Sends a transfer, or the last leg of an exchange. All legs then wait for the reply.
-    pub(crate) fn send_legs(&mut self, core: &mut Core, peer: ChainId, legs: &[Payment]) {
+    pub(crate) fn send_legs(&mut self, _: Token, core: &mut Core, peer: ChainId, legs: &[Payment]) {
         let message = match legs {
             [] => return,
             [transfer] => Message::Transfer(Transfer { payment: transfer.into() }),

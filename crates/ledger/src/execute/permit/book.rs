@@ -26,7 +26,7 @@ impl UserChain {
         let receipt = match booking {
             Booking::Post => self.post(core, block, rows, payment.amount, position),
             Booking::Send(peer) => {
-                self.send_legs(core, peer, from_ref(payment));
+                self.send_legs(TOKEN, core, peer, from_ref(payment));
                 self.post(core, block, rows, payment.amount, position)
             }
             Booking::Queue => {
@@ -41,7 +41,7 @@ impl UserChain {
             }
             Booking::Exchange(legs, peer) => {
                 if let Some(peer) = peer {
-                    self.send_legs(core, peer, legs.all);
+                    self.send_legs(TOKEN, core, peer, legs.all);
                 }
                 let link = ExchangeStep::Accepted.to_detail(payment.id);
                 self.post_legs(core, block, payment.id, legs, link, |this, core, leg| {

@@ -111,3 +111,34 @@ impl<'a> Permit<'a> {
         Self { payment, position, rows, leg_rows, booking, policy_writes: None }
     }
 }
+
+impl UserChain {
+    /// Sends money in transit after its payee, who has moved from `source` to `peer`. It was checked
+    /// when it was first sent, and only control accounts change.
+    ///
+    /// Returns `None` if `peer` cannot be asked now. Then nothing is changed.
+    pub(crate) fn send_on(
+        &mut self,
+        core: &mut Core,
+        source: ChainId,
+        peer: ChainId,
+        legs: &[Payment],
+    ) -> Option<()> {
+        if peer == core.rules.hf_chain || !self.can_ask_for(core, peer, legs.len()) {
+            return None;
+        }
+        if peer != source {
+            let totals = legs.iter().map(|leg| {
+                let (old, new) = (core.control(source, leg.asset)?, core.control(peer, leg.asset)?);
+                let returned = core.accounts.row(old).after_being_owed(leg.amount)?;
+                Some([(old, returned), (new, core.accounts.row(new).after_owing(leg.amount)?)])
+            });
+            for (control, totals) in totals.collect::<Option<Vec<_>>>()?.into_iter().flatten() {
+                core.accounts.row_mut(control).set_totals(totals);
+            }
+        }
+        legs.iter().for_each(|_| self.transfers.pop(source));
+        self.send_legs(TOKEN, core, peer, legs);
+        Some(())
+    }
+}
