@@ -27,8 +27,8 @@ use crate::state::parts::{InvalidPage, Pages};
 /// Single rows are never proved, so several share a leaf. That saves memory and hashing.
 const ROWS_PER_LEAF: u32 = 8;
 const ROWS_PER_PAGE: u32 = 512;
-/// Scattered leaves are prefetched this many steps before their use.
-const LEAVES_AHEAD: usize = 4;
+/// Scattered rows and leaves are prefetched this many steps before their use.
+const STEPS_AHEAD: usize = 4;
 
 pub(crate) trait Entry: Encode + Decode + Clone + PartialEq {
     type Key: TableKey;
@@ -80,8 +80,7 @@ pub(crate) struct ExpiringTable<E: Entry> {
     by_key: ByKey<E>,
     by_time: ByTime,
     free: NumberSet,
-    /// No lower row is free.
-    free_from: u32,
+    lowest_free: Option<u32>,
     /// By institution and [`Entry::is_long`]. None is zero.
     counts: BTreeMap<(InstitutionId, bool), u64>,
     long: usize,
@@ -89,10 +88,21 @@ pub(crate) struct ExpiringTable<E: Entry> {
 
 impl<E: Entry> Default for ExpiringTable<E> {
     fn default() -> Self {
-        let (rows, tree, touched_leaves, by_time, free, free_from, counts, long) =
+        let (rows, tree, touched_leaves, by_time, free, lowest_free, counts, long) =
             Default::default();
         let (unsaved, by_key) = (Unsaved::new(ROWS_PER_PAGE), ByKey::EMPTY);
-        Self { rows, tree, touched_leaves, unsaved, by_key, by_time, free, free_from, counts, long }
+        Self {
+            rows,
+            tree,
+            touched_leaves,
+            unsaved,
+            by_key,
+            by_time,
+            free,
+            lowest_free,
+            counts,
+            long,
+        }
     }
 }
 
@@ -178,8 +188,13 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// The caller must have checked that the key is new and that there is room.
     pub(crate) fn insert(&mut self, entry: E) {
-        let number = self.free.pop_first(self.free_from).unwrap_or_else(|| self.push_row());
-        self.free_from = number;
+        let number = self.lowest_free.unwrap_or_else(|| self.push_row());
+        self.free.unmark(number);
+        self.lowest_free = self.free.lowest(number);
+        if let Some(next) = self.lowest_free {
+            prefetch_row(&self.rows, next);
+            self.by_time.prefetch(next);
+        }
         self.fill(number, entry);
     }
 
@@ -189,34 +204,42 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// Removes the entry of a row.
     pub(crate) fn take(&mut self, number: u32) -> Option<E> {
-        let entry = self.row_mut(number).take()?;
-        let Self { rows, by_key, by_time, free, free_from, counts, long, .. } = self;
-        by_key.remove(entry.key(), number, rows);
-        by_time.remove(number, rows);
-        free.mark(number);
-        *free_from = number.min(*free_from);
-        let room = (entry.institution(), entry.is_long());
-        match counts.get_mut(&room) {
-            Some(count @ 2..) => *count -= 1,
-            _ => drop(counts.remove(&room)),
-        }
-        *long -= usize::from(room.1);
+        let entry = self.clear_row(number)?;
+        self.by_time.refresh(number, &self.rows);
         Some(entry)
     }
 
-    /// Removes the entries of scattered rows. Each removal reads the other rows of its leaf too.
+    /// Removes scattered entries long before they expire. They stay in [`ByTime`] until then, because
+    /// replacing them there reads their neighbours.
     pub(crate) fn free_rows(&mut self, numbers: &[u32]) {
         for (at, number) in numbers.iter().enumerate() {
-            if let Some(later) = numbers.get(at + LEAVES_AHEAD) {
-                self.prefetch_leaf(later / ROWS_PER_LEAF);
-                self.by_time.prefetch(*later);
+            if let Some(later) = numbers.get(at + STEPS_AHEAD) {
+                prefetch_row(&self.rows, *later);
             }
-            self.take(*number);
+            self.clear_row(*number);
         }
     }
 
+    #[inline]
+    fn clear_row(&mut self, number: u32) -> Option<E> {
+        let entry = self.row_mut(number).take()?;
+        self.by_key.remove(entry.key(), number, &self.rows);
+        self.mark_free(number);
+        let room = (entry.institution(), entry.is_long());
+        match self.counts.get_mut(&room) {
+            Some(count @ 2..) => *count -= 1,
+            _ => drop(self.counts.remove(&room)),
+        }
+        self.long -= usize::from(room.1);
+        Some(entry)
+    }
+
+    fn mark_free(&mut self, number: u32) {
+        self.free.mark(number);
+        self.lowest_free = Some(self.lowest_free.unwrap_or(number).min(number));
+    }
+
     fn prefetch_leaf(&self, leaf: u32) {
-        // A row can end in the cache line in which the next one begins.
         for row in 0..=ROWS_PER_LEAF {
             prefetch_index(self.rows.as_slice(), (leaf * ROWS_PER_LEAF + row) as usize);
         }
@@ -224,16 +247,16 @@ impl<E: Entry> ExpiringTable<E> {
 
     /// The entry that expires next.
     pub(crate) fn first(&self) -> Option<&E> {
-        self.rows[self.by_time.first()?.1 as usize].as_ref()
+        self.rows[self.by_time.first(&self.rows)?].as_ref()
     }
 
     /// Removes the entries whose time is `through` or earlier, at most `limit`.
     pub(crate) fn expire(&mut self, through: TimeMs, limit: usize) {
         for _ in 0..limit {
-            let Some(due) = self.by_time.first().filter(|(time, _)| *time <= through) else {
+            let Some(due) = self.by_time.next_due(through, &self.rows) else {
                 return;
             };
-            self.take(due.1);
+            self.take(due);
         }
     }
 
@@ -285,7 +308,7 @@ impl<E: Entry> ExpiringTable<E> {
                     return Err("an entry exists twice".to_owned());
                 }
                 Some(entry) => self.fill(number, entry.clone()),
-                None => self.free.mark(number),
+                None => self.mark_free(number),
             }
         }
         Ok(())
@@ -299,13 +322,19 @@ impl<E: Entry> ExpiringTable<E> {
     }
 }
 
+/// Most rows end in the cache line in which the next one begins.
+fn prefetch_row<E>(rows: &[Option<E>], number: u32) {
+    prefetch_index(rows, number as usize);
+    prefetch_index(rows, number as usize + 1);
+}
+
 /// Roots and pages.
 impl<E: Entry> ExpiringTable<E> {
     pub(crate) fn commit(&mut self) -> TreeCommitment {
         let touched = self.touched_leaves.take_sorted();
         let mut leaves = Leaves::new(Domain::Entries, touched.len());
         for (at, leaf) in touched.iter().enumerate() {
-            if let Some(later) = touched.get(at + LEAVES_AHEAD) {
+            if let Some(later) = touched.get(at + STEPS_AHEAD) {
                 self.prefetch_leaf(*later);
             }
             leaves.push(|out| self.encode_leaf(*leaf, out));
@@ -316,6 +345,10 @@ impl<E: Entry> ExpiringTable<E> {
 
     pub(crate) fn page_count(&self) -> u32 {
         u32::try_from(self.rows.len()).unwrap_or(u32::MAX).div_ceil(ROWS_PER_PAGE)
+    }
+
+    pub(crate) const fn page_bytes_estimate(&self) -> usize {
+        u32::BYTES_MIN + ROWS_PER_PAGE as usize * (1 + E::BYTES_MIN)
     }
 
     /// Does work for the next checkpoint if the table has `large_rows`.
@@ -354,10 +387,10 @@ impl<E: Entry> ExpiringTable<E> {
     pub(crate) fn is_consistent(&self) -> bool {
         let mut rebuilt = Self::default();
         rebuilt.append(&self.rows).is_ok()
-            && (&rebuilt.by_time, &rebuilt.counts, rebuilt.long)
-                == (&self.by_time, &self.counts, self.long)
+            && (rebuilt.lowest_free, &rebuilt.counts, rebuilt.long)
+                == (self.lowest_free, &self.counts, self.long)
             && rebuilt.free.iter().eq(self.free.iter())
-            && self.free.iter().all(|number| number >= self.free_from)
+            && self.by_time.is_consistent(&rebuilt.by_time, &self.rows)
             && self.by_key.sizes().sum::<usize>() == self.len()
             && self.iter().all(|entry| self.find(entry.key()).is_some())
             && rebuilt.commit() == self.tree.commitment()

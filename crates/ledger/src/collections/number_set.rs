@@ -14,11 +14,11 @@ pub(crate) struct NumberSet {
 }
 
 impl NumberSet {
+    #[inline]
     pub(crate) fn mark(&mut self, number: u32) {
         let word = number as usize / 64;
         if word >= self.bits.len() {
-            self.bits.resize(word + 1, 0);
-            self.words.resize(word / 64 + 1, 0);
+            self.grow_to(word);
         }
         // Without a branch: the word may be far away in memory, and the processor would wait for
         // it.
@@ -26,6 +26,13 @@ impl NumberSet {
         self.len += usize::from(*bits >> (number % 64) & 1 == 0);
         *bits |= 1 << (number % 64);
         self.words[word / 64] |= 1 << (word % 64);
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn grow_to(&mut self, word: usize) {
+        self.bits.resize(word + 1, 0);
+        self.words.resize(word / 64 + 1, 0);
     }
 
     pub(crate) fn unmark(&mut self, number: u32) {
@@ -37,16 +44,14 @@ impl NumberSet {
         }
     }
 
-    /// Removes the lowest number. The search starts at `from`, so the set must have no lower one.
-    pub(crate) fn pop_first(&mut self, from: u32) -> Option<u32> {
+    /// Returns the lowest number. The search starts at `from`, so the set must have no lower one.
+    pub(crate) fn lowest(&self, from: u32) -> Option<u32> {
         if self.len == 0 {
             return None;
         }
         let at = (from / 64 / 64..).find(|at| self.words[*at as usize] != 0)?;
         let word = at * 64 + self.words[at as usize].trailing_zeros();
-        let number = word * 64 + self.bits[word as usize].trailing_zeros();
-        self.unmark(number);
-        Some(number)
+        Some(word * 64 + self.bits[word as usize].trailing_zeros())
     }
 
     pub(crate) fn contains(&self, number: u32) -> bool {

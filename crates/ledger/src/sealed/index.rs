@@ -67,6 +67,9 @@ impl PageIndex {
         let handle = self.next_handle(page);
         let places: Vec<_> = keys.map(|key| self.place(key)).collect();
         for (at, &(number, hash)) in places.iter().enumerate() {
+            if let Some(&(number, _)) = places.get(at + 2 * ENTRIES_AHEAD) {
+                prefetch_index(&self.tables, number);
+            }
             if let Some(&(number, hash)) = places.get(at + ENTRIES_AHEAD) {
                 self.tables[number].prefetch(hash);
             }
@@ -170,10 +173,15 @@ impl Table {
             let handle = handle_of(*entry);
             live.get(handle as usize / 64).is_some_and(|word| word >> (handle % 64) & 1 == 1)
         };
-        let old = std::mem::take(self).slots;
-        let count = old.iter().copied().filter(is_live).count();
+        let (mut old, mut count) = (std::mem::take(self).slots, 0);
+        // Without a branch, because no processor can predict the empty slots.
+        for at in 0..old.len() {
+            let entry = old[at];
+            old[count] = entry;
+            count += usize::from(is_live(&entry));
+        }
         self.slots = vec![0; slots_min.max(count * 5 / 3)].into();
-        old.iter().copied().filter(is_live).for_each(|entry| self.insert(entry));
+        old[..count].iter().for_each(|entry| self.insert(*entry));
     }
 }
 

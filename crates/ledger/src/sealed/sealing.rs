@@ -116,8 +116,9 @@ impl<E: Record> Sealer<'_, E> {
 
     /// Returns false if there are none.
     fn seal(&mut self, rows: &[u32], entries: &[E]) -> bool {
-        self.log.append(entries, self.height);
+        // In this order the rows are still cached.
         self.table.free_rows(rows);
+        self.log.append(entries, self.height);
         !entries.is_empty()
     }
 

@@ -14,7 +14,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use prefetch_index::prefetch_index;
 use tributary_types::Slot;
 
-use super::{Entry, TableKey};
+use super::{Entry, TableKey, prefetch_row};
 use crate::collections::index_key::IndexKey;
 
 const BUCKET_ROWS_MAX: usize = 128;
@@ -32,19 +32,21 @@ pub(super) struct ByKey<E: Entry> {
     groups: Vec<Group<E::Key>>,
 }
 
-/// The buckets of one slot.
+/// The buckets of one slot. In this layout, all but the fingerprints shares one cache line.
 #[derive(Debug, Clone)]
+#[repr(C, align(64))]
 struct Group<K> {
-    first: Bucket,
     /// By the lowest key that belongs into each.
     further: BTreeMap<K, Box<Bucket>>,
+    first: Bucket,
 }
 
 #[derive(Debug, Clone)]
+#[repr(C)]
 struct Bucket {
+    numbers: Vec<u32>,
     /// In the order of `numbers`. The rest have no meaning.
     fingerprints: [u16; BUCKET_ROWS_MAX],
-    numbers: Vec<u32>,
 }
 
 impl<E: Entry> ByKey<E> {
@@ -53,14 +55,14 @@ impl<E: Entry> ByKey<E> {
     #[inline]
     pub(super) fn find(&self, key: E::Key, rows: &[Option<E>]) -> Option<u32> {
         let bucket = self.group(key)?.bucket(key);
+        // Most keys are new, and are appended next.
+        prefetch_index(&bucket.numbers, bucket.numbers.len());
         bucket.find(key, |number| entry(rows, number).key() == key).map(|at| bucket.numbers[at])
     }
 
     /// Reads only `places`, so it does not wait for the bucket.
     pub(super) fn prefetch(&self, key: E::Key) {
-        let Some(Group { first, further }) = self.group(key) else { return };
-        prefetch_index(std::slice::from_ref(further), 0);
-        prefetch_index(std::slice::from_ref(&first.numbers), 0);
+        let Some(Group { first, .. }) = self.group(key) else { return };
         for at in (0..BUCKET_ROWS_MAX).step_by(LINE_FINGERPRINTS) {
             prefetch_index(first.fingerprints.as_slice(), at);
         }
@@ -141,6 +143,7 @@ impl<E: Entry> ByKey<E> {
 }
 
 impl<K: TableKey> Group<K> {
+    #[inline]
     fn bucket(&self, key: K) -> &Bucket {
         if self.further.is_empty() {
             return &self.first;
@@ -149,6 +152,7 @@ impl<K: TableKey> Group<K> {
     }
 
     /// Also returns the bucket's key in `further`.
+    #[inline]
     fn bucket_mut(&mut self, key: K) -> (Option<K>, &mut Bucket) {
         if !self.further.is_empty()
             && let Some((lowest, bucket)) = self.further.range_mut(..=key).next_back()
@@ -194,7 +198,7 @@ impl Bucket {
         rows: &[Option<E>],
         is_wanted: impl Fn(&E) -> bool,
     ) -> Vec<(E::Key, u32)> {
-        self.numbers.iter().for_each(|number| prefetch_index(rows, *number as usize));
+        self.numbers.iter().for_each(|number| prefetch_row(rows, *number));
         let entries = self.numbers.iter().map(|number| (entry(rows, *number), *number));
         let mut keys = Vec::with_capacity(self.numbers.len());
         keys.extend(entries.filter(|(it, _)| is_wanted(it)).map(|(it, number)| (it.key(), number)));

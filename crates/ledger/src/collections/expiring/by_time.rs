@@ -1,7 +1,8 @@
 //! The order in which the entries of a table expire: by time, and then by row number.
 //!
 //! It is a tournament tree over the rows: each node has the earliest entry below it. Most changes of a
-//! row read one node and change none.
+//! row read one node and change none. A node may also be stale: it has an even earlier entry, which
+//! has left its row. It is refreshed when that entry would be due.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -18,7 +19,7 @@ type Rank = (TimeMs, u32);
 /// The rank of a free row. It is after that of every entry.
 const FREE: Rank = (TimeMs::new(u64::MAX), u32::MAX);
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct ByTime {
     /// The children of the first level are the rows. The last level has one node.
     levels: Vec<Vec<Rank>>,
@@ -56,8 +57,8 @@ impl ByTime {
         }
     }
 
-    /// The row must be free already.
-    pub(super) fn remove(&mut self, number: u32, rows: &[Option<impl Entry>]) {
+    /// Recalculates the nodes that name this row.
+    pub(super) fn refresh(&mut self, number: u32, rows: &[Option<impl Entry>]) {
         let mut at = number as usize;
         for level in 0..self.levels.len() {
             at /= CHILDREN;
@@ -68,8 +69,37 @@ impl ByTime {
         }
     }
 
-    pub(super) fn first(&self) -> Option<Rank> {
-        Some(self.root()).filter(|rank| *rank != FREE)
+    /// The row of the earliest entry.
+    pub(super) fn first(&self, rows: &[Option<impl Entry>]) -> Option<usize> {
+        match self.root() {
+            FREE => None,
+            rank if is_present(rank, rows) => Some(rank.1 as usize),
+            _ => self.due(FREE.0, rows).next(),
+        }
+    }
+
+    /// The row of the earliest entry, if its time is `through` or earlier.
+    pub(super) fn next_due(&mut self, through: TimeMs, rows: &[Option<impl Entry>]) -> Option<u32> {
+        while self.root() < (through, u32::MAX) {
+            let rank = self.root();
+            if is_present(rank, rows) {
+                return Some(rank.1);
+            }
+            self.refresh(rank.1, rows);
+        }
+        None
+    }
+
+    /// Whether it differs from a tree that was built from the rows only in stale nodes.
+    pub(super) fn is_consistent(&self, rebuilt: &Self, rows: &[Option<impl Entry>]) -> bool {
+        let holds = |level: usize, at: usize, node: Rank| {
+            let earliest = self.children(level, at, rows).fold(FREE, Ord::min);
+            node == earliest || level == 0 && node < earliest && node.1 as usize / CHILDREN == at
+        };
+        self.levels.iter().map(Vec::len).eq(rebuilt.levels.iter().map(Vec::len))
+            && self.levels.iter().enumerate().all(|(level, nodes)| {
+                nodes.iter().enumerate().all(|(at, node)| holds(level, at, *node))
+            })
     }
 
     /// The row numbers of the entries whose time is `through` or earlier, in order.
@@ -106,4 +136,8 @@ impl ByTime {
         };
         (at * CHILDREN..(at + 1) * CHILDREN).map(move |at| rank(at).unwrap_or(FREE))
     }
+}
+
+fn is_present((time, number): Rank, rows: &[Option<impl Entry>]) -> bool {
+    rows[number as usize].as_ref().is_some_and(|entry| entry.time() == time)
 }

@@ -135,7 +135,8 @@ fn compare(seed: u128, slots: u64, has_equal_fingerprints: bool) {
             let page = table.select(keys, |it| it.key.0 % 7 > 0).map(|(row, it)| (it.key, row));
             let page = Vec::from_iter(page.take(limit));
             assert!(in_range.iter().filter(|(key, _)| key.0 % 7 > 0).take(limit).eq(&page));
-            page.iter().for_each(|(_, row)| assert_eq!(table.take(*row), Some(old.remove(*row))));
+            table.free_rows(&Vec::from_iter(page.iter().map(|(_, row)| *row)));
+            page.iter().for_each(|(key, row)| assert_eq!(old.remove(*row).key, *key));
         }
         old.assert_equals(&mut table);
 

@@ -87,6 +87,10 @@ impl<'a, E: Entry> Entries<'a, E> {
 }
 
 impl<E: Entry> Part for Entries<'_, E> {
+    fn page_bytes_estimate(&self) -> usize {
+        self.0.page_bytes_estimate()
+    }
+
     fn commit(&mut self, root: &mut Root) {
         self.1(root, self.0.commit());
     }
