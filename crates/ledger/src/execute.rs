@@ -25,7 +25,7 @@ mod read_ahead;
 pub(crate) mod rules_change;
 
 use tributary_chain::{
-    Action, Batch, Body, ClockReport, Delivery, Header, InboxError, Message, Operation, terms,
+    Action, Batch, Body, ClockReport, Delivery, Header, InboxError, Message, Operation,
 };
 use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt, TimeMs};
 
@@ -34,18 +34,15 @@ use crate::execute::owners::{
     BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier,
 };
 use crate::execute::payment::{PaymentContext, PaymentSignature, moved};
-use crate::execute::prepared::{PreparedBody, PreparedTerms};
+use crate::execute::prepared::{PreparedBatch, PreparedBody};
 use crate::ledger::{BlockResult, ChainState, Ledger};
 use crate::outcome::{Subject, receipts_root};
 use crate::refusal::RuleBroken;
 use crate::resharding::{Item, ShapeMessage};
 use crate::state::id_window::{Fingerprint, Fingerprints};
-use crate::terms::KeyTags;
 
 /// Number of payments that are hashed together.
 const CHUNK_PAYMENTS: usize = 64;
-/// A key's slot in the table is prefetched this many payments with terms before its own.
-const KEYS_AHEAD: usize = 8;
 
 impl Ledger {
     /// Executes the next block. `body_root` is the hash of the body's canonical bytes.
@@ -83,7 +80,7 @@ impl Ledger {
     /// As [`Ledger::execute_with`], or as [`Ledger::execute_own`] without `verify_batches`.
     pub fn execute_prepared(
         &mut self,
-        PreparedBody { body, tags }: &PreparedBody<'_>,
+        PreparedBody { body, batches }: &PreparedBody<'_>,
         body_root: Hash,
         verifier: &dyn SignatureVerifier,
         verify_batches: bool,
@@ -99,13 +96,14 @@ impl Ledger {
         self.core.expire_terms(time);
         self.core.expire_former_owners(time);
         let deliveries =
-            body.deliveries.iter().map(|delivery| self.deliver(&mut block, delivery)).collect();
+            body.deliveries.iter().map(|it| self.deliver(&mut block, it, verifier)).collect();
         if let ChainState::Hf(hf) = &self.chain_state {
             hf.announce_postponed(&mut self.core);
         }
         let signature_results = self.verify(body, verifier, verify_batches);
-        for ((batch, tags), results) in body.batches.iter().zip(tags).zip(&signature_results) {
-            self.run_batch(&mut block, batch, tags, results, verifier);
+        for ((batch, prepared), results) in body.batches.iter().zip(batches).zip(&signature_results)
+        {
+            self.run_batch(&mut block, batch, prepared, results, verifier);
         }
         match &mut self.chain_state {
             ChainState::User(user) => user.end_block(&mut self.core, &mut block),
@@ -155,10 +153,15 @@ impl Ledger {
     /// Applies the new messages of a delivery and advances the cursor, in one step. A message that
     /// breaks a rule freezes its source: the messages before it stay applied, it and the later ones
     /// are not.
-    fn deliver(&mut self, block: &mut Block, delivery: &Delivery) -> Result<u64, InboxError> {
+    fn deliver(
+        &mut self,
+        block: &mut Block,
+        delivery: &Delivery,
+        verifier: &dyn SignatureVerifier,
+    ) -> Result<u64, InboxError> {
         self.core.check_kinds(delivery)?;
         let source = delivery.source();
-        let examined = self.core.channels.examine(&self.core.rules.cluster, delivery)?;
+        let examined = self.core.channels.examine(&self.core.rules.cluster, delivery, verifier)?;
         self.core.channels.acknowledge(delivery);
         self.core.channels.change_inbox(source, |inbox| inbox.follow_successions(&examined));
         self.core.keep_former_sets(source, &examined.replaced);
@@ -219,7 +222,7 @@ impl Ledger {
         &mut self,
         block: &mut Block,
         batch: &Batch,
-        tags: &[KeyTags],
+        prepared: &PreparedBatch,
         signature_results: &BatchSignatureResults,
         verifier: &dyn SignatureVerifier,
     ) {
@@ -236,17 +239,9 @@ impl Ledger {
             };
             block.record(receipt);
         }
-        let terms = if refused.is_none() { &batch.terms[..] } else { &[] };
+        let terms = if refused.is_none() && !prepared.is_plain { &batch.terms[..] } else { &[] };
         let proofs = self.verify_refund_proofs(terms, verifier);
-        let contents = terms::contents(terms, &batch.payments);
-        let terms = terms.iter().enumerate().map(|(at, entry)| PreparedTerms {
-            payment: entry.payment,
-            terms: &entry.terms,
-            tags: &tags[at],
-            content: &contents[at],
-            is_proved: proofs[at],
-        });
-        self.run_payments(block, batch, refused, &signature_results.owners, &Vec::from_iter(terms));
+        self.run_payments(block, batch, refused, &signature_results.owners, (prepared, &proofs));
     }
 
     fn run_payments(
@@ -255,11 +250,10 @@ impl Ledger {
         batch: &Batch,
         refused: Option<OutcomeCode>,
         signature_results: &[Option<SignatureResult>],
-        all_terms: &[PreparedTerms<'_>],
+        (prepared, proofs): (&PreparedBatch, &[bool]),
     ) {
         let mut signatures = batch.owner_signatures.iter().zip(signature_results).peekable();
-        let mut terms_ahead = all_terms.iter().skip(KEYS_AHEAD);
-        let mut all_terms = all_terms.iter().peekable();
+        let mut all_terms = batch.terms.iter().enumerate().peekable();
         let mut index = 0;
         // Reused for each chunk.
         let mut contents = self.fingerprints(CHUNK_PAYMENTS.min(batch.payments.len()));
@@ -269,10 +263,9 @@ impl Ledger {
             for (record, content) in chunk.iter().zip(contents) {
                 let row_hints = self.row_hints(&mut ahead, index as usize);
                 let payment = record.parse();
-                let terms = all_terms.next_if(|it| it.payment == index);
-                if let Some(later) = terms.and_then(|_| terms_ahead.next()) {
-                    self.core.prefetch_keys(later.tags);
-                }
+                let terms = all_terms.next_if(|(_, it)| it.payment == index).map(|(at, _)| {
+                    prepared.terms(&self.core, batch, at, proofs.get(at) == Some(&true))
+                });
                 let signed = signatures.next_if(|(entry, _)| entry.payment == index);
                 let owner_signature = signed.map(|(entry, result)| PaymentSignature {
                     signature: &entry.signature,
@@ -294,7 +287,7 @@ impl Ledger {
                             is_signed_jointly: false,
                             position,
                         };
-                        match terms {
+                        match &terms {
                             None => self.run_payment(block, &context, *content),
                             Some(terms) => self
                                 .run_payment_with_terms(block, &context, terms)

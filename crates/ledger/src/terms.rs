@@ -21,6 +21,7 @@ pub use self::refunds::{RefundedPayment, refund_account, refund_time};
 pub(crate) use self::state::TermsState;
 pub(crate) use self::tags::KeyTags;
 
+use crate::execute::prepared::PreparedBatch;
 use crate::sealed::Read;
 use crate::state::Core;
 
@@ -39,11 +40,16 @@ impl Core {
     }
 
     /// Adds every read of sealed pages that the payments of a batch can need.
-    pub(crate) fn add_reads_of(&self, batch: &Batch, tags: &[KeyTags], reads: &mut Vec<Read>) {
-        for (entry, tags) in batch.terms.iter().zip(tags) {
+    pub(crate) fn add_reads_of(
+        &self,
+        batch: &Batch,
+        prepared: &PreparedBatch,
+        reads: &mut Vec<Read>,
+    ) {
+        for (entry, tags) in batch.terms.iter().zip(&prepared.tags) {
             let is_new =
                 tags[0].is_some() && tags.iter().flatten().all(|it| !self.may_be_sealed(*it));
-            if is_new && matches!(entry.terms.purpose, Purpose::Plain) {
+            if is_new && (prepared.is_plain || matches!(entry.terms.purpose, Purpose::Plain)) {
                 continue;
             }
             let payment = batch.payments.get(entry.payment as usize).map(|it| it.parse());

@@ -159,6 +159,7 @@ impl PaymentRecord {
     ///
     /// # Errors
     /// [`RecordError`] names the first malformed field.
+    #[inline]
     pub fn parse(&self) -> Result<Payment, RecordError> {
         if self.reserved_zero != 0 || self.reserved_zero_too.get() != 0 {
             return Err(RecordError::Reserved);

@@ -67,6 +67,13 @@ impl fmt::Display for Position {
     }
 }
 
+impl From<Position> for u64 {
+    #[inline]
+    fn from(position: Position) -> Self {
+        position.0
+    }
+}
+
 impl Encode for Position {
     #[inline]
     fn encode(&self, out: &mut Vec<u8>) {

@@ -39,7 +39,7 @@ impl Ledger {
         &mut self,
         block: &mut Block,
         context: &PaymentContext<'_>,
-        &PreparedTerms { terms, tags, content, is_proved, .. }: &PreparedTerms<'_>,
+        &PreparedTerms { terms, tags, content, is_proved }: &PreparedTerms<'_>,
     ) -> Result<Receipt, Refusal> {
         ensure(self.core.supports_terms(terms), OutcomeCode::Malformed)?;
         let (payment, fingerprint) = (context.payment, Fingerprint::of_blake3(*content));

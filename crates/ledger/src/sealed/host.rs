@@ -26,11 +26,14 @@ impl Ledger {
 
     /// As [`Ledger::reads_for`].
     #[must_use]
-    pub fn reads_for_prepared(&self, PreparedBody { body, tags }: &PreparedBody<'_>) -> Vec<Read> {
+    pub fn reads_for_prepared(
+        &self,
+        PreparedBody { body, batches }: &PreparedBody<'_>,
+    ) -> Vec<Read> {
         let (core, mut reads) = (&self.core, Vec::new());
         if core.terms.sealed.logs.iter().any(Log::is_on_disk) {
-            for (batch, tags) in body.batches.iter().zip(tags) {
-                core.add_reads_of(batch, tags, &mut reads);
+            for (batch, prepared) in body.batches.iter().zip(batches) {
+                core.add_reads_of(batch, prepared, &mut reads);
             }
             let copied = core.pages_to_copy().reads.into_iter();
             reads.extend(copied.filter(|read| core.terms.sealed.resident(read).is_none()));

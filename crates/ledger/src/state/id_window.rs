@@ -120,8 +120,7 @@ impl IdWindow {
         if id.time() > time.plus_ms(self.ahead_ms) {
             return Err(Refusal::at(OutcomeCode::FromFuture, time));
         }
-        let bucket = self.buckets.get(&self.bucket_of(id));
-        match bucket.map_or(Err(None), |bucket| bucket.search(id)) {
+        match self.bucket(id).map_or(Err(None), |bucket| bucket.search(id)) {
             Err(vacancy) => Ok(IdLookup::New(vacancy)),
             Ok(entry) if entry.content() == content => Ok(IdLookup::Replay(entry.outcome())),
             Ok(_) => Err(OutcomeCode::IdReused.into()),
@@ -131,7 +130,7 @@ impl IdWindow {
     /// Prefetches the index slot for these bytes, if they are a valid id.
     pub(crate) fn prefetch(&self, id: &[u8; 16]) {
         if let Ok(id) = PaymentId::from_bytes(*id)
-            && let Some(bucket) = self.buckets.get(&self.bucket_of(id))
+            && let Some(bucket) = self.bucket(id)
         {
             bucket.prefetch(id);
         }
@@ -219,13 +218,30 @@ impl IdWindow {
 
     /// The bucket of an id, for a new entry.
     fn open_bucket(&mut self, id: PaymentId) -> Option<&mut Bucket> {
-        let number = self.bucket_of(id);
-        let bucket = self.buckets.get_mut(&number)?;
+        let (number, bucket) = if self.newest_for(id).is_some() {
+            self.buckets.last_entry().map(|it| (*it.key(), it.into_mut()))?
+        } else {
+            let number = self.bucket_of(id);
+            (number, self.buckets.get_mut(&number)?)
+        };
         if bucket.undigested() == 0 {
             self.open.insert(number);
         }
         self.stale = true;
         Some(bucket)
+    }
+
+    #[inline]
+    fn bucket(&self, id: PaymentId) -> Option<&Bucket> {
+        self.newest_for(id).or_else(|| self.buckets.get(&self.bucket_of(id)))
+    }
+
+    /// Most ids belong to the newest bucket, which is found without a division or a search.
+    #[inline]
+    fn newest_for(&self, id: PaymentId) -> Option<&Bucket> {
+        let (number, bucket) = self.buckets.last_key_value()?;
+        let offset = id.time().get().checked_sub(self.begin_of(*number).get())?;
+        (offset < self.bucket_ms).then_some(bucket)
     }
 
     fn bucket_of(&self, id: PaymentId) -> u64 {
@@ -237,6 +253,6 @@ impl IdWindow {
     }
 
     fn find(&self, id: PaymentId) -> Option<Entry> {
-        self.buckets.get(&self.bucket_of(id))?.find(id)
+        self.bucket(id)?.find(id)
     }
 }

@@ -8,10 +8,10 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 use tributary_chain::terms::{CallerKey, Terms};
 use tributary_routing::routing_account;
-use tributary_types::codec::Encode;
+use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 use tributary_types::{
     AccountClass, AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
-    Receipt, Slot, SlotRange, TimeMs, canonical,
+    Receipt, Slot, SlotRange, TimeMs,
 };
 
 use super::tags::Tag;
@@ -53,15 +53,32 @@ pub struct KeptKey {
     pub until: TimeMs,
 }
 
-canonical!(KeptKey {
-    tag: u128,
-    content: u128,
-    institution: InstitutionId,
-    id: PaymentId,
-    code: OutcomeCode,
-    position: Position,
-    until: TimeMs,
-});
+/// Appends all fields at once, because a state root encodes eight keys for each that has changed.
+impl Encode for KeptKey {
+    #[inline(always)]
+    fn encode(&self, out: &mut Vec<u8>) {
+        let mut bytes = [0; Self::BYTES_MIN];
+        bytes[..16].copy_from_slice(&self.tag.to_le_bytes());
+        bytes[16..32].copy_from_slice(&self.content.to_le_bytes());
+        bytes[32..36].copy_from_slice(&self.institution.get().to_le_bytes());
+        bytes[36..52].copy_from_slice(&self.id.to_be_bytes());
+        bytes[52..54].copy_from_slice(&(self.code as u16).to_le_bytes());
+        bytes[54..62].copy_from_slice(&u64::from(self.position).to_le_bytes());
+        bytes[62..].copy_from_slice(&self.until.get().to_le_bytes());
+        out.extend_from_slice(&bytes);
+    }
+}
+
+impl Decode for KeptKey {
+    const BYTES_MIN: usize = 70;
+
+    #[inline]
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let ((tag, content), (institution, id)) = Decode::decode(reader)?;
+        let (code, (position, until)) = Decode::decode(reader)?;
+        Ok(Self { tag, content, institution, id, code, position, until })
+    }
+}
 
 impl Entry for KeptKey {
     type Key = u128;

@@ -11,9 +11,6 @@ use super::{KeptKey, KeyScope};
 use crate::sealed::{LogId, Record};
 use crate::state::Core;
 
-/// The slots for this many payments are prefetched before the first is read.
-const PROBED_TOGETHER: usize = 32;
-
 /// A [`KeptKey::tag`], with what is known about it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Tag {
@@ -26,25 +23,20 @@ pub(crate) struct Tag {
 pub(crate) type KeyTags = [Option<Tag>; 2];
 
 impl Core {
-    /// One for each entry of the batch's terms.
-    pub(crate) fn tags_of(&self, batch: &Batch) -> Vec<KeyTags> {
-        let (mut all, mut scratch) = (Vec::with_capacity(batch.terms.len()), Vec::new());
-        let now = self.key_pages_sealed();
-        for entries in batch.terms.chunks(PROBED_TOGETHER) {
-            let first = all.len();
-            all.extend(entries.iter().map(|it| tags(batch, it, now, &mut scratch)));
-            let tags = all[first..].as_flattened_mut();
-            for id in self.logs_with_keys(batch.institution) {
-                let log = self.terms.sealed.log(id);
-                tags.iter().flatten().for_each(|tag| log.prefetch(KeptKey::record_key(tag.value)));
-                for tag in tags.iter_mut().flatten() {
-                    if log.may_have(KeptKey::record_key(tag.value)) {
-                        tag.absent_at = None;
-                    }
+    /// Appends the tags of a few entries of the batch's terms.
+    pub(crate) fn add_tags(&self, batch: &Batch, entries: &[PaymentTerms], all: &mut Vec<KeyTags>) {
+        let (first, now, mut scratch) = (all.len(), self.key_pages_sealed(), Vec::new());
+        all.extend(entries.iter().map(|it| tags(batch, it, now, &mut scratch)));
+        let tags = all[first..].as_flattened_mut();
+        for id in self.logs_with_keys(batch.institution) {
+            let log = self.terms.sealed.log(id);
+            tags.iter().flatten().for_each(|tag| log.prefetch(KeptKey::record_key(tag.value)));
+            for tag in tags.iter_mut().flatten() {
+                if log.may_have(KeptKey::record_key(tag.value)) {
+                    tag.absent_at = None;
                 }
             }
         }
-        all
     }
 
     /// For a key whose tag was not calculated before the block.
@@ -52,8 +44,9 @@ impl Core {
         Tag { value: self.tag_of(scope), absent_at: None }
     }
 
-    pub(crate) fn prefetch_keys(&self, tags: &KeyTags) {
-        tags.iter().flatten().for_each(|tag| self.terms.keys.prefetch(tag.value));
+    /// A key and its alias have the same slot, and so mostly the same bucket.
+    pub(crate) fn prefetch_keys(&self, [tag, _]: &KeyTags) {
+        tag.inspect(|tag| self.terms.keys.prefetch(tag.value));
     }
 
     /// As [`Core::find_key`].

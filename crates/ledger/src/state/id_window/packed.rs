@@ -13,6 +13,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use prefetch_index::prefetch_index;
 use tributary_types::{BlockHeight, PaymentId, Position, TimeMs};
 
 use super::entry::Entry;
@@ -21,6 +22,8 @@ use super::entry::Entry;
 pub(super) const SPAN_MS_MAX: u64 = 1 << OFFSET_BITS;
 /// Number of entries of a chunk.
 pub(super) const CHUNK_ENTRIES: usize = 8_192;
+/// The place of an entry is prefetched this many entries before it is written.
+const ENTRIES_AHEAD: usize = 8;
 const OFFSET_BITS: u32 = 22;
 /// Number of random bits of an id: 12 between version and variant, and 62 after them.
 const RANDOM_BITS: u32 = 12 + LOW_BITS;
@@ -121,6 +124,7 @@ impl Packed {
         if self.last.capacity() == 0 {
             self.last.reserve_exact(CHUNK_ENTRIES);
         }
+        prefetch_index(&self.last, self.last.len() + ENTRIES_AHEAD);
         self.last.push(bytes);
         if self.last.len() == CHUNK_ENTRIES {
             self.full.push(Arc::new(std::mem::take(&mut self.last)));
