@@ -20,6 +20,9 @@ thread_local! {
     pub(crate) static STATEMENTS: std::cell::RefCell<Vec<String>> = std::cell::RefCell::default();
 }
 
+/// Queued statements are sent once they have so many values.
+const QUEUED_VALUES_MAX: usize = 4_096;
+
 pub(crate) struct Transaction(Borrowed);
 
 #[derive(Default)]
@@ -30,6 +33,8 @@ pub(crate) struct Reply {
 
 struct Borrowed {
     connection: Option<AnyConnection>,
+    /// See [`Transaction::queue`].
+    queued: Option<Sql>,
     database: Database,
     pool: Arc<Pool>,
     _place: OwnedSemaphorePermit,
@@ -51,8 +56,19 @@ impl Database {
 
     pub(crate) async fn begin(&self) -> Result<Transaction> {
         let mut borrowed = self.lend(&self.0.writers).await?;
-        borrowed.run(sql!(if self.is_postgres() { "BEGIN" } else { "BEGIN IMMEDIATE" })).await?;
+        borrowed.run(self.begin_statement()).await?;
         Ok(Transaction(borrowed))
+    }
+
+    /// Under SQLite, this transaction takes its lock only with its first statement.
+    pub(crate) async fn begin_queued(&self) -> Result<Transaction> {
+        let mut transaction = Transaction(self.lend(&self.0.writers).await?);
+        transaction.queue(self.begin_statement()).await?;
+        Ok(transaction)
+    }
+
+    fn begin_statement(&self) -> Sql {
+        sql!(if self.is_postgres() { "BEGIN" } else { "BEGIN IMMEDIATE" })
     }
 
     pub(crate) async fn run_alone(&self, pool: &Arc<Pool>, sql: Sql) -> Result<Reply> {
@@ -74,7 +90,7 @@ impl Database {
                 None => pool.connect(&database.location().options()?).await,
             };
             let connection = Some(connection.map_err(|error| database.went_down(error))?);
-            Ok(Borrowed { connection, database, pool, _place })
+            Ok(Borrowed { connection, queued: None, database, pool, _place })
         })
     }
 }
@@ -90,6 +106,18 @@ impl Transaction {
 
     pub(crate) async fn execute(&mut self, sql: Sql) -> Result<u64> {
         Ok(self.0.run(sql).await?.changed)
+    }
+
+    /// For a statement that returns no rows. SQLite gets it together with the next one, which then
+    /// reports its error and its changed rows too. Each call of SQLite wakes two threads.
+    pub(crate) async fn queue(&mut self, sql: Sql) -> Result<()> {
+        let values = sql.value_count() + self.0.queued.as_ref().map_or(0, Sql::value_count);
+        if self.0.database.is_postgres() || values > QUEUED_VALUES_MAX {
+            self.0.run(sql).await?;
+        } else {
+            self.0.queued = Some(self.0.for_sqlite(sql));
+        }
+        Ok(())
     }
 
     /// Other transactions that lock this name wait until this one ends. In SQLite all of them do.
@@ -112,8 +140,7 @@ impl Borrowed {
         Box::pin(async move {
             let ended = || Error::Failed("an earlier error has ended the transaction".to_owned());
             let mut connection = self.connection.take().ok_or_else(ended)?;
-            let sql =
-                if self.database.is_postgres() { sql } else { sql.without_statement_journal() };
+            let sql = if self.database.is_postgres() { sql } else { self.for_sqlite(sql) };
             #[cfg(test)]
             STATEMENTS.with_borrow_mut(|all| all.push(sql.text()));
             let reply = match within(WAIT_MAX, run(&mut connection, sql)).await {
@@ -126,6 +153,14 @@ impl Borrowed {
             self.connection = Some(connection);
             Ok(reply)
         })
+    }
+
+    fn for_sqlite(&mut self, sql: Sql) -> Sql {
+        let sql = sql.without_statement_journal();
+        match self.queued.take() {
+            Some(queued) => queued.and(sql!(";")).and(sql),
+            None => sql,
+        }
     }
 
     fn give_back(mut self) {

@@ -108,6 +108,10 @@ impl Sql {
         self
     }
 
+    pub(crate) const fn value_count(&self) -> usize {
+        self.values.len()
+    }
+
     #[cfg(test)]
     pub(crate) fn text(&self) -> String {
         self.text.to_string()

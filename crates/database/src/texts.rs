@@ -20,7 +20,7 @@ pub use self::merchants::MerchantSubmission;
 pub use self::references::{ReferenceKey, ReferenceText, inline_text};
 pub use self::spool::{SPOOL_BYTES_MAX, Spool};
 pub use self::values::{Description, Metadata, parse_pair};
-pub use self::writer::TextWriter;
+pub use self::writer::{Commit, TextWriter};
 use crate::sql::{Sql, ToValue, sql};
 use crate::withdrawals::WithdrawalLink;
 use crate::{Database, Result};

@@ -11,7 +11,7 @@ use super::{Entry, one_of};
 use crate::sql::{Sql, sql};
 
 /// The numbers of rows that a statement can have. Each is prepared once.
-const STATEMENT_ROWS: [usize; 4] = [512, 64, 8, 1];
+const STATEMENT_ROWS: [usize; 10] = [512, 256, 128, 64, 32, 16, 8, 4, 2, 1];
 
 #[derive(Default)]
 pub(super) struct Changes {

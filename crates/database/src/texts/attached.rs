@@ -106,7 +106,7 @@ impl OpenSubmission {
 
 impl Database {
     pub async fn write_texts(&self, changes: &TextChanges) -> Result<()> {
-        let mut transaction = self.begin().await?;
+        let mut transaction = self.begin_queued().await?;
         transaction.lock(LOCK).await?;
         self.insert_references(&mut transaction, &changes.references).await?;
         for some in changes.attachments.chunks(STATEMENT_ROWS_MAX) {
@@ -271,11 +271,11 @@ async fn attach(transaction: &mut Transaction, all: &[Attachment]) -> Result<()>
     }
     let start = "INSERT INTO payment_texts (submission, id, first_leg, content, request, turn, \
                  account, reference, other, merchant, is_open, is_erased, description, metadata)";
-    transaction.execute(insert(start, rows)).await?;
+    transaction.queue(insert(start, rows)).await?;
     while !pairs.is_empty() {
         let some = pairs.split_off(pairs.len().saturating_sub(STATEMENT_ROWS_MAX));
         let start = "INSERT INTO payment_metadata (pair, id, submission, payer)";
-        transaction.execute(insert(start, some)).await?;
+        transaction.queue(insert(start, some)).await?;
     }
     Ok(())
 }
@@ -315,7 +315,7 @@ async fn close(
         reported.iter().filter(|it| *it.1 == Execution::Executed).map(|it| *it.0).collect();
     if !closed.is_empty() {
         let update = "UPDATE payment_texts SET is_open = 0 WHERE submission";
-        transaction.execute(among(update, &closed)).await?;
+        transaction.queue(among(update, &closed)).await?;
     }
     for some in deleted.chunks(STATEMENT_ROWS_MAX) {
         transaction.execute(among("DELETE FROM payment_texts WHERE submission", some)).await?;

@@ -186,7 +186,7 @@ impl Database {
             let statement = insert(INSERT, rows.into_values().collect()).and(sql!(
             "ON CONFLICT (account, reference, other) DO UPDATE SET stored_at = excluded.stored_at"
         ));
-            transaction.execute(statement).await?;
+            transaction.queue(statement).await?;
         }
         Ok(())
     }

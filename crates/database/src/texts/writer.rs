@@ -5,6 +5,7 @@
 //! is in the cluster. A payment that finds the writer idle does not wait.
 
 use std::mem::take;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -33,9 +34,21 @@ pub struct TextWriter {
     waiting: Mutex<mpsc::Receiver<Job>>,
 }
 
+/// Shared by the callers whose texts were committed together.
+#[derive(Debug, Clone, Default)]
+pub struct Commit(Arc<()>);
+
+impl Commit {
+    /// Returns whether this was the last caller.
+    #[must_use]
+    pub fn leave(self) -> bool {
+        Arc::into_inner(self.0).is_some()
+    }
+}
+
 struct Job {
     changes: TextChanges,
-    done: Option<oneshot::Sender<Result<()>>>,
+    done: Option<oneshot::Sender<Result<Commit>>>,
     in_flight: usize,
 }
 
@@ -43,7 +56,7 @@ struct Job {
 #[derive(Default)]
 struct Group {
     changes: TextChanges,
-    callers: Vec<oneshot::Sender<Result<()>>>,
+    callers: Vec<oneshot::Sender<Result<Commit>>>,
     new_rows: usize,
     /// The most payments in flight that a caller has seen.
     in_flight: usize,
@@ -63,7 +76,8 @@ impl Default for TextWriter {
 
 impl TextWriter {
     /// Returns when all are durable. `in_flight` counts the sender's single payments, or is 0 for a batch.
-    pub async fn write(&self, all: Vec<TextChanges>, in_flight: usize) -> Result<()> {
+    pub async fn write(&self, all: Vec<TextChanges>, in_flight: usize) -> Result<Commit> {
+        let mut commit = Commit::default();
         let stopped = || Error::Failed("the gateway stops".to_owned());
         for changes in grouped(all) {
             let (done, result) = oneshot::channel();
@@ -71,9 +85,9 @@ impl TextWriter {
                 .send(Job { changes, done: Some(done), in_flight })
                 .await
                 .map_err(|_| stopped())?;
-            result.await.map_err(|_| stopped())??;
+            commit = result.await.map_err(|_| stopped())??;
         }
-        Ok(())
+        Ok(commit)
     }
 
     /// For outcomes, which the sweep can also find out.
@@ -87,7 +101,7 @@ impl TextWriter {
 
     /// Returns when all outcomes that were given to [`Self::write_later`] are durable.
     pub async fn flush(&self) -> Result<()> {
-        self.write(vec![TextChanges::default()], 0).await
+        self.write(vec![TextChanges::default()], 0).await.map(drop)
     }
 
     pub async fn run(&self, database: &Database) {
@@ -158,9 +172,10 @@ impl Group {
             (self.has_urgent_outcome, self.outcomes_due) = (true, Some(ended + RETRY_PAUSE));
         }
         self.previous = Some((ended, in_flight));
-        for caller in callers {
+        let results = std::iter::repeat_n(result.map(|()| Commit::default()), callers.len());
+        for (caller, result) in callers.into_iter().zip(results) {
             // It fails if the request has ended.
-            drop(caller.send(result.clone()));
+            drop(caller.send(result));
         }
     }
 }
@@ -236,9 +251,10 @@ mod tests {
         }
         group.commit(&database, group.due(now).unwrap()).await;
         let statements = STATEMENTS.take();
-        let count = |start| statements.iter().filter(|it| it.starts_with(start)).count();
-        assert_eq!((count("COMMIT"), statements.len()), (10 + 1, 10 * 7 + 4));
-        assert_eq!((count("INSERT OR ROLLBACK"), BTreeSet::from_iter(&statements).len()), (30, 9));
+        let count = |text: &str| statements.concat().matches(text).count();
+        assert_eq!(statements.len() + count(";"), 10 * 7 + 4);
+        assert_eq!((count("COMMIT"), statements.len()), (10 + 1, 10 * 3 + 2));
+        assert_eq!((count("INSERT OR ROLLBACK"), BTreeSet::from_iter(&statements).len()), (30, 5));
         assert_eq!(open_count(&database).await, 0);
     }
 
