@@ -49,6 +49,11 @@ impl Joiner {
         }
     }
 
+    /// Sends the groups of a burst whose last payment has arrived.
+    pub fn end_burst(&self) {
+        self.groups().release(Arrival::InBurst);
+    }
+
     async fn send(self, client: Client, key: GroupKey, Ticket { released, wait_max }: Ticket) {
         // The group goes in either case.
         _ = timeout(wait_max, released).await;
@@ -67,6 +72,9 @@ impl Joiner {
                 Err(_) => results.await,
             }
         };
+        if results.is_empty() {
+            return self.groups().abandoned(items.len());
+        }
         self.groups().answered(items.len(), began, Instant::now());
         for ((item, sender), result) in items.into_iter().zip(senders).zip(results) {
             let code = result.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));

@@ -13,6 +13,7 @@ use tributary_client::{
     AccountName, Amount, AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request,
     ResultWithCause, Submittable, Terms,
 };
+use tributary_database::texts::Commit;
 use tributary_reports::actions::submit;
 use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
@@ -21,7 +22,7 @@ use crate::access::caller::Caller;
 use crate::accounts::names::Names;
 use crate::accounts::parties::Side;
 use crate::api::Api;
-use crate::limits::{FLOAT_WAIT_MAX, JOIN_ABOVE, READS_AT_ONCE_MAX, WAIT_MIN};
+use crate::limits::{FLOAT_WAIT_MAX, READS_AT_ONCE_MAX, WAIT_MIN};
 use crate::payments::join::Arrival;
 use crate::payments::payment::Payment;
 use crate::problem::Problem;
@@ -157,19 +158,22 @@ impl Submission {
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
         self.check_rights(caller)?;
         let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
+        let mut commit = None;
         if self.texts.is_some() {
-            Box::pin(texts::store(from_ref(&self), caller, running.count))
-                .await
-                .map_err(|it| self.with_url(it))?;
+            let stored = Box::pin(texts::store(from_ref(&self), caller, running.count)).await;
+            commit = stored.map_err(|it| self.with_url(it))?;
         }
         let (client, deadline) = (caller.client(), caller.deadline());
         // An older router or chain would refuse the whole group for one term that it does not know.
         let terms = self.request.terms();
         let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
-        let result = if may_join {
-            let is_gathered = self.texts.is_some() && running.count > JOIN_ABOVE;
-            let arrival = if is_gathered { Arrival::InBurst } else { Arrival::Alone };
-            api.joiner.submit(&client, self.request.clone(), arrival).await
+        let arrival = if commit.is_some() { Arrival::InBurst } else { Arrival::Alone };
+        let joined = may_join.then(|| api.joiner.submit(&client, self.request.clone(), arrival));
+        if commit.is_some_and(Commit::leave) {
+            api.joiner.end_burst();
+        }
+        let result = if let Some(joined) = joined {
+            joined.await
         } else {
             Box::pin(submit(&client, &self.request, deadline, FLOAT_WAIT_MAX, WAIT_MIN)).await
         };

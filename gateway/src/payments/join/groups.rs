@@ -15,8 +15,8 @@ use crate::limits::{JOIN_ABOVE, JOIN_TIME_EACH, JOIN_TIME_MAX};
 const WAIT_LATENCIES: u32 = 3;
 /// A slower cluster is probably distant. Its router pipelines batches, which rounds would prevent.
 const ROUND_LATENCY_MAX: Duration = Duration::from_millis(8);
-/// How long the payments of one database commit take to arrive.
-const BURST_TIME: Duration = Duration::from_micros(300);
+/// Bounds the wait for the last payment of a database commit, whose caller may have left.
+const BURST_TIME_MAX: Duration = Duration::from_millis(3);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Arrival {
@@ -72,20 +72,21 @@ impl<K: PartialEq, T> Groups<K, T> {
         } else {
             let (release, released) = oneshot::channel();
             self.open.push(Group { key, members: vec![member], arrival, release: Some(release) });
-            let wait_max = if arrival == Arrival::InBurst { BURST_TIME } else { self.wait_max() };
+            let wait_max =
+                if arrival == Arrival::InBurst { BURST_TIME_MAX } else { self.wait_max() };
             ticket = Some(Ticket { released, wait_max });
         }
         self.release_if_due();
         ticket
     }
 
-    /// Closes a group. [`Self::answered`] must follow, and before it [`Self::leave_round`].
+    /// Closes a group. [`Self::leave_round`] must follow, and then `answered` or `abandoned`.
     pub fn take(&mut self, key: &K) -> Vec<T> {
         let place = self.open.iter().position(|it| it.key == *key);
         let group = self.open.remove(place.expect("only a ticket's holder takes its group"));
         if group.release.is_some() {
             self.in_round += 1;
-            self.release();
+            self.release(Arrival::Alone);
         }
         group.members
     }
@@ -104,14 +105,20 @@ impl<K: PartialEq, T> Groups<K, T> {
         self.release_if_due();
     }
 
+    /// All callers of a group have left, so it tells nothing about the latency or the next round.
+    pub fn abandoned(&mut self, members: usize) {
+        self.in_flight -= members;
+        self.release_if_due();
+    }
+
     fn release_if_due(&mut self) {
         if self.callers() <= JOIN_ABOVE || (self.in_round, self.expected) == (0, 0) {
-            self.release();
+            self.release(Arrival::Alone);
         }
     }
 
-    fn release(&mut self) {
-        let groups = self.open.iter_mut().filter(|it| it.arrival == Arrival::Alone);
+    pub fn release(&mut self, arrival: Arrival) {
+        let groups = self.open.iter_mut().filter(|it| it.arrival == arrival);
         for release in groups.filter_map(|it| it.release.take()) {
             self.in_round += 1;
             // Its wait may just have timed out.
@@ -169,6 +176,19 @@ mod tests {
         for callers in [8, 64] {
             assert!(payments_in_300_groups(callers) >= 98 * callers, "{callers}");
         }
+    }
+
+    #[test]
+    fn a_burst_goes_at_its_end_and_an_abandoned_group_leaves_no_trace() {
+        let (mut groups, now) = (Groups::default(), Instant::now());
+        let mut ticket = groups.add(0, (), Arrival::InBurst, now).unwrap();
+        assert!(groups.add(0, (), Arrival::InBurst, now).is_none());
+        assert!(ticket.released.try_recv().is_err());
+        groups.release(Arrival::InBurst);
+        assert_eq!((ticket.released.try_recv(), groups.take(&0).len()), (Ok(()), 2));
+        groups.leave_round();
+        groups.abandoned(2);
+        assert_eq!((groups.callers(), groups.in_round, groups.latency), (0, 0, None));
     }
 
     #[test]

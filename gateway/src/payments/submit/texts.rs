@@ -3,7 +3,7 @@
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{timeout, timeout_at};
 use tributary_database::Error;
-use tributary_database::texts::{Description, Execution, Metadata, Texts, inline_text};
+use tributary_database::texts::{Commit, Description, Execution, Metadata, Texts, inline_text};
 use tributary_reports::texts::{READ_TIME_MAX, SentTexts, has_executed};
 
 use super::Submission;
@@ -48,19 +48,20 @@ pub(super) async fn store(
     all: &[Submission],
     caller: &Caller,
     in_flight: usize,
-) -> Result<(), Problem> {
+) -> Result<Option<Commit>, Problem> {
+    let mut commit = None;
     if all.iter().any(|it| it.attachment().is_some()) {
-        Box::pin(attach(all, caller, in_flight)).await?;
+        commit = Some(Box::pin(attach(all, caller, in_flight)).await?);
     }
     let others = all.iter().filter(|it| it.attachment().is_none());
     let long =
         |it: &Submission| Some((it.payment().id, it.texts.as_ref()?.long_reference(it.payment())?));
     let (ids, references) = others.filter_map(long).unzip();
     caller.api.texts.references.keep(ids, references);
-    Ok(())
+    Ok(commit)
 }
 
-async fn attach(all: &[Submission], caller: &Caller, in_flight: usize) -> Result<(), Problem> {
+async fn attach(all: &[Submission], caller: &Caller, in_flight: usize) -> Result<Commit, Problem> {
     let (client, writer, mut checks) = (&caller.client(), &caller.api.texts.writer, Vec::new());
     for it in all {
         let Some(texts) = it.attachment() else { continue };
@@ -132,7 +133,9 @@ async fn record(all: &[Submission], ends: &[Concluded], caller: &Caller) {
         }
     }
     store.writer.write_later(later);
-    if !now.is_empty() && timeout(READ_TIME_MAX, store.writer.write(now, 0)).await != Ok(Ok(())) {
+    if !now.is_empty()
+        && !matches!(timeout(READ_TIME_MAX, store.writer.write(now, 0)).await, Ok(Ok(_)))
+    {
         tracing::debug!("the outcomes of some submissions are recorded later");
     }
 }
