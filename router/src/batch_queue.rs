@@ -183,6 +183,11 @@ impl BatchQueue {
 }
 
 impl BatchSender {
+    fn must_go_alone(&self, QueuedPart { part, summary, .. }: &QueuedPart) -> bool {
+        // The summary saves a pass over the terms.
+        part.must_go_alone(self.takes_terms, self.has_version_8 || !summary.terms.need_version_8)
+    }
+
     /// Sends batches until the [`BatchQueue`] is dropped.
     pub async fn run(mut self) {
         let mut left_over = None;
@@ -192,8 +197,7 @@ impl BatchSender {
         } {
             let pause_end = self.wait_for_turn().await;
             let mut builder = BatchBuilder::default();
-            let is_alone =
-                first.part.must_go_alone(first.summary, self.takes_terms, self.has_version_8);
+            let is_alone = self.must_go_alone(&first);
             builder.add(first);
             if !is_alone {
                 left_over = self.fill(&mut builder, pause_end).await;
@@ -293,9 +297,7 @@ impl BatchSender {
                 Err(_) if builder.is_urgent || Instant::now() >= pause_end => return None,
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
-            if !builder.has_room_for(&queued.part, queued.summary)
-                || queued.part.must_go_alone(queued.summary, self.takes_terms, self.has_version_8)
-            {
+            if !builder.has_room_for(&queued.part, queued.summary) || self.must_go_alone(&queued) {
                 return Some(queued);
             }
             builder.add(queued);

@@ -17,7 +17,9 @@ use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::PaymentTerms;
 use tributary_decisions::router::redirects::moved_version;
 use tributary_decisions::router::split_request::SplitRequest;
-use tributary_decisions::router::validation::{check_operations, check_payments, check_terms};
+use tributary_decisions::router::validation::{
+    check_and_count_legs, check_operations, check_payments,
+};
 use tributary_routing::RouteTable;
 use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
@@ -166,7 +168,7 @@ impl FrontEndHandler {
         terms: Vec<PaymentTerms>,
     ) -> Result<DecodedRequest, RouterError> {
         check_payments(&records, &signatures)?;
-        let payments_and_legs = check_terms(records.len(), &terms)?;
+        let payments_and_legs = check_and_count_legs(records.len(), &terms)?;
         self.admission.take_quota(peer, payments_and_legs)?;
         Ok(self.split(|routes| {
             SplitRequest::payments(records, signatures, terms, routes, self.queues_per_chain)

@@ -16,7 +16,7 @@ use std::num::NonZero;
 
 use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
-use tributary_chain::terms::{PaymentTerms, TermsSummary};
+use tributary_chain::terms::{self, PaymentTerms, TermsSummary};
 use tributary_types::{AccountId, ChainId, Decode as _, Encode as _, PaymentRecord};
 
 /// Identifies a batch queue.
@@ -53,6 +53,17 @@ impl RequestPart {
         self.operations.len() + self.payments.len()
     }
 
+    /// Size of the items in a batch, in canonical bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.summary().bytes
+    }
+
+    #[must_use]
+    pub fn payments_and_legs(&self) -> usize {
+        self.payments.len() + terms::further_legs(&self.terms)
+    }
+
     #[must_use]
     pub fn summary(&self) -> PartSummary {
         let operations: usize = self.operations.iter().map(|it| it.to_bytes().len()).sum();
@@ -77,14 +88,9 @@ impl RequestPart {
     /// Whether a node may refuse a whole batch because of this part. It then gets a batch of its own.
     /// The flags tell what the chain's rules are known to have.
     #[must_use]
-    pub fn must_go_alone(
-        &self,
-        summary: PartSummary,
-        takes_terms: bool,
-        has_version_8: bool,
-    ) -> bool {
+    pub fn must_go_alone(&self, takes_terms: bool, has_version_8: bool) -> bool {
         !self.terms.is_empty() && !takes_terms
-            || !has_version_8 && summary.terms.need_version_8
+            || !has_version_8 && terms::need_version_8(&self.terms)
             || self.operations.iter().any(|it| !it.action.is_of_first_release())
     }
 }

@@ -38,11 +38,19 @@ pub fn check_payments(
     }
 }
 
-/// Checks the terms of a request with `payments` payments. Returns the number of payments and legs.
+/// Checks the terms of a request with `payments` payments.
 ///
 /// # Errors
 /// [`RouterError::Malformed`] if they are out of order, too large, or have too many legs.
-pub fn check_terms(payments: usize, list: &[PaymentTerms]) -> Result<usize, RouterError> {
+pub fn check_terms(payments: usize, list: &[PaymentTerms]) -> Result<(), RouterError> {
+    check_and_count_legs(payments, list).map(drop)
+}
+
+/// As [`check_terms`], and returns the number of payments and legs.
+///
+/// # Errors
+/// As [`check_terms`].
+pub fn check_and_count_legs(payments: usize, list: &[PaymentTerms]) -> Result<usize, RouterError> {
     let terms = TermsSummary::of(list, payments);
     if !terms.is_in_order {
         let rule = format!("must ascend strictly, and belong to the {payments} payments");
