@@ -15,6 +15,7 @@ use tokio::time::{Instant, timeout};
 use tributary_client::{
     ChainId, Client, ItemError, ItemFailure, OnNoHeadroom, OutcomeCode, Request, ResultWithCause,
 };
+use tributary_database::texts::Commit;
 
 pub use self::groups::Arrival;
 use self::groups::{Groups, Ticket};
@@ -49,9 +50,11 @@ impl Joiner {
         }
     }
 
-    /// Sends the groups of a burst whose last payment has arrived.
-    pub fn end_burst(&self) {
-        self.groups().release(Arrival::InBurst);
+    /// Every caller of a commit calls this, and the last one sends the groups of its payments.
+    pub fn leave_burst(&self, commit: Option<Commit>) {
+        if commit.is_some_and(Commit::leave) {
+            self.groups().release(Arrival::InBurst);
+        }
     }
 
     async fn send(self, client: Client, key: GroupKey, Ticket { released, wait_max }: Ticket) {

@@ -13,7 +13,6 @@ use tributary_client::{
     AccountName, Amount, AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request,
     ResultWithCause, Submittable, Terms,
 };
-use tributary_database::texts::Commit;
 use tributary_reports::actions::submit;
 use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
@@ -169,9 +168,7 @@ impl Submission {
         let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
         let arrival = if commit.is_some() { Arrival::InBurst } else { Arrival::Alone };
         let joined = may_join.then(|| api.joiner.submit(&client, self.request.clone(), arrival));
-        if commit.is_some_and(Commit::leave) {
-            api.joiner.end_burst();
-        }
+        api.joiner.leave_burst(commit);
         let result = if let Some(joined) = joined {
             joined.await
         } else {
@@ -208,7 +205,8 @@ impl Submission {
         caller: &Caller,
     ) -> Result<Vec<(usize, Result<Payment, Problem>)>, Problem> {
         if !are_bare && all.iter().any(|it| it.texts.is_some()) {
-            texts::store(all, caller, 0).await?;
+            let commit = texts::store(all, caller, 0).await?;
+            caller.api.joiner.leave_burst(commit);
         }
         let (client, deadline) = (caller.client(), caller.deadline());
         let mut open = Vec::new();

@@ -133,9 +133,10 @@ async fn record(all: &[Submission], ends: &[Concluded], caller: &Caller) {
         }
     }
     store.writer.write_later(later);
-    if !now.is_empty()
-        && !matches!(timeout(READ_TIME_MAX, store.writer.write(now, 0)).await, Ok(Ok(_)))
-    {
-        tracing::debug!("the outcomes of some submissions are recorded later");
+    if !now.is_empty() {
+        match timeout(READ_TIME_MAX, store.writer.write(now, 0)).await {
+            Ok(Ok(commit)) => caller.api.joiner.leave_burst(Some(commit)),
+            _ => tracing::debug!("the outcomes of some submissions are recorded later"),
+        }
     }
 }
