@@ -5,6 +5,8 @@ use tributary_sim::profile::Profile;
 use tributary_sim::run::run;
 use tributary_sim::scenario::{Attack, Engine, Overrides, Scenario};
 
+use crate::coverage::reach;
+
 const SEEDS_MAX: u64 = 12;
 
 fn short(engine: Engine, replicas: u16) -> Overrides {
@@ -22,16 +24,7 @@ fn short(engine: Engine, replicas: u16) -> Overrides {
 /// Runs seeds without a violation until all these lines of the tally have occurred.
 #[track_caller]
 fn reaches(given: &Overrides, lines: &[&str]) {
-    let mut never = lines.to_vec();
-    for scenario in (1..=SEEDS_MAX).map(|seed| Scenario::draw(seed, given)) {
-        let report = run(&scenario, false).unwrap();
-        assert_eq!(report.failure, None, "{}", scenario.command(given));
-        never.retain(|line| report.tally.of(line) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+    reach(lines, 1..=SEEDS_MAX, |_| given.clone());
 }
 
 #[test]

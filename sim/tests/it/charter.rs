@@ -1,7 +1,8 @@
 //! Runs with a charter pass every kind of resolution, and refuse what dishonest members and sponsors try.
 
-use tributary_sim::run::run;
-use tributary_sim::scenario::{Overrides, Scenario};
+use tributary_sim::scenario::Overrides;
+
+use crate::coverage::reach;
 
 /// Lines of the tally, without their `charter:`.
 const CHARTER: &[&str] = &[
@@ -66,32 +67,22 @@ const SIGNERS: &[&str] = &[
     "refused, expired",
     "refused, key kept too briefly",
 ];
-/// These seeds reach all lines, each with or without growth. Further ones run only if they no longer do.
-const SEEDS: [(u64, bool); 4] = [(22, false), (47, true), (93, true), (110, true)];
+/// These seeds reach all lines. Further ones run only if they no longer do.
+const SEEDS: [u64; 4] = [22, 47, 93, 110];
 
 #[test]
 fn resolutions_pass_and_dishonest_members_are_refused() {
-    let mut never = Vec::new();
+    let mut all = Vec::new();
     for (topic, lines) in [("charter", CHARTER), ("members", MEMBERS), ("signers", SIGNERS)] {
-        never.extend(lines.iter().map(|line| format!("{topic}: {line}")));
+        all.extend(lines.iter().map(|line| format!("{topic}: {line}")));
     }
-    for (seed, growth) in SEEDS.into_iter().chain((20..50).map(|seed| (seed, seed % 4 == 0))) {
-        let given = Overrides {
-            charter: true,
-            growth: Some(growth),
-            sealing: Some(false),
-            chains: Some(3),
-            replicas: Some(3),
-            faulty_ms: Some(24_000),
-            ..Overrides::default()
-        };
-        let scenario = Scenario::draw(seed, &given);
-        let report = run(&scenario, false).unwrap();
-        assert_eq!(report.failure, None, "{}", scenario.command(&given));
-        never.retain(|line| report.tally.of(line) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+    reach(&all, SEEDS.into_iter().chain(20..50), |seed| Overrides {
+        charter: true,
+        growth: Some(seed % 4 == 0 || seed >= 47),
+        sealing: Some(false),
+        chains: Some(3),
+        replicas: Some(3),
+        faulty_ms: Some(24_000),
+        ..Overrides::default()
+    });
 }

@@ -1,7 +1,8 @@
 //! Runs with clearing reach every kind of refusal, wire and window, also with growth, a charter or a restore.
 
-use tributary_sim::run::run;
-use tributary_sim::scenario::{Overrides, Scenario};
+use tributary_sim::scenario::Overrides;
+
+use crate::coverage::reach;
 
 /// Lines of the tally.
 const LINES: &[&str] = &[
@@ -47,25 +48,14 @@ const SEEDS: [u64; 4] = [104, 107, 117, 118];
 
 #[test]
 fn no_debt_exceeds_its_cover_and_every_window_is_exact() {
-    let mut never = LINES.to_vec();
-    for seed in SEEDS.into_iter().chain(100..140) {
-        let given = Overrides {
-            clearing: true,
-            growth: matches!(seed % 4, 1 | 2).then_some(true),
-            charter: seed % 4 == 2,
-            restores: seed % 4 == 3,
-            chains: Some(3),
-            replicas: Some(3),
-            faulty_ms: Some(16_000),
-            ..Overrides::default()
-        };
-        let scenario = Scenario::draw(seed, &given);
-        let report = run(&scenario, false).unwrap();
-        assert_eq!(report.failure, None, "{}", scenario.command(&given));
-        never.retain(|line| report.tally.of(line) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+    reach(LINES, SEEDS.into_iter().chain(100..140), |seed| Overrides {
+        clearing: true,
+        growth: matches!(seed % 4, 1 | 2).then_some(true),
+        charter: seed % 4 == 2,
+        restores: seed % 4 == 3,
+        chains: Some(3),
+        replicas: Some(3),
+        faulty_ms: Some(16_000),
+        ..Overrides::default()
+    });
 }

@@ -1,7 +1,8 @@
 //! Runs with exchanges reach every kind of path, end and refusal, also with growth, policies, clearing and BFT.
 
-use tributary_sim::run::run;
-use tributary_sim::scenario::{Engine, Overrides, Scenario};
+use tributary_sim::scenario::{Engine, Overrides};
+
+use crate::coverage::reach;
 
 /// Lines of the tally.
 const LINES: &[&str] = &[
@@ -55,27 +56,16 @@ const SEEDS: [u64; 5] = [3, 1, 2, 8, 29];
 
 #[test]
 fn a_quote_pays_once_and_all_legs_end_alike_through_faults_and_moves() {
-    let mut never = LINES.to_vec();
-    for seed in SEEDS.into_iter().chain(1..90) {
-        let given = Overrides {
-            exchanges: true,
-            growth: Some(seed % 3 != 0),
-            sealing: Some(seed % 3 == 1),
-            policies: seed % 3 == 2,
-            clearing: seed % 3 == 2,
-            engine: if seed % 3 == 0 { Engine::Bft } else { Engine::Raft },
-            chains: Some(3),
-            replicas: Some(if seed % 3 == 0 { 4 } else { 3 }),
-            faulty_ms: Some(if seed % 3 == 0 { 10_000 } else { 16_000 }),
-            ..Overrides::default()
-        };
-        let scenario = Scenario::draw(seed, &given);
-        let report = run(&scenario, false).expect("the scenario can be set up");
-        assert_eq!(report.failure, None, "{}", scenario.command(&given));
-        never.retain(|line| report.tally.of(line) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+    reach(LINES, SEEDS.into_iter().chain(1..90), |seed| Overrides {
+        exchanges: true,
+        growth: Some(seed % 3 != 0),
+        sealing: Some(seed % 3 == 1),
+        policies: seed % 3 == 2,
+        clearing: seed % 3 == 2,
+        engine: if seed % 3 == 0 { Engine::Bft } else { Engine::Raft },
+        chains: Some(3),
+        replicas: Some(if seed % 3 == 0 { 4 } else { 3 }),
+        faulty_ms: Some(if seed % 3 == 0 { 10_000 } else { 16_000 }),
+        ..Overrides::default()
+    });
 }

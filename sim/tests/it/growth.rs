@@ -1,12 +1,13 @@
 //! Runs with growth reach what they are there for.
 
-use tributary_sim::run::run;
-use tributary_sim::scenario::{Overrides, Scenario};
+use tributary_sim::scenario::Overrides;
+
+use crate::coverage::reach;
 
 #[test]
 fn the_operator_completes_every_kind_of_order() {
     let given = Overrides { growth: Some(true), ..Overrides::default() };
-    let mut never = vec![
+    let lines = [
         "growth: birth completed",
         "growth: chain added that never comes up",
         "growth: move completed",
@@ -32,13 +33,5 @@ fn the_operator_completes_every_kind_of_order() {
         "validators: never comes",
         "validators: switched off",
     ];
-    for seed in 201..=220 {
-        let report = run(&Scenario::draw(seed, &given), false).unwrap();
-        assert_eq!(report.failure, None, "seed {seed}");
-        never.retain(|what| report.tally.of(what) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+    reach(&lines, 201..=220, |_| given.clone());
 }

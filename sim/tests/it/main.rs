@@ -7,6 +7,7 @@ mod attacks;
 mod bft;
 mod charter;
 mod clearing;
+mod coverage;
 mod digest;
 mod exchanges;
 mod growth;

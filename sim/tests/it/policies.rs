@@ -1,7 +1,8 @@
 //! Runs with policies reach every kind of refusal, fee and order, also with growth, a charter, clearing and BFT.
 
-use tributary_sim::run::run;
-use tributary_sim::scenario::{Engine, Overrides, Scenario};
+use tributary_sim::scenario::{Engine, Overrides};
+
+use crate::coverage::reach;
 
 /// Lines of the tally.
 const LINES: &[&str] = &[
@@ -75,27 +76,16 @@ const SEEDS: [u64; 4] = [4, 1, 6, 7];
 
 #[test]
 fn limits_fees_and_orders_hold_through_faults_and_moves() {
-    let mut never = LINES.to_vec();
-    for seed in SEEDS.into_iter().chain(1..60) {
-        let given = Overrides {
-            policies: true,
-            growth: Some(seed % 4 != 0),
-            sealing: Some(false),
-            charter: seed % 4 == 2,
-            clearing: seed % 4 == 2,
-            engine: if seed % 4 == 0 { Engine::Bft } else { Engine::Raft },
-            chains: Some(3),
-            replicas: Some(if seed % 4 == 0 { 4 } else { 3 }),
-            faulty_ms: Some(24_000),
-            ..Overrides::default()
-        };
-        let scenario = Scenario::draw(seed, &given);
-        let report = run(&scenario, false).expect("the scenario can be set up");
-        assert_eq!(report.failure, None, "{}", scenario.command(&given));
-        never.retain(|line| report.tally.of(line) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+    reach(LINES, SEEDS.into_iter().chain(1..60), |seed| Overrides {
+        policies: true,
+        growth: Some(seed % 4 != 0),
+        sealing: Some(false),
+        charter: seed % 4 == 2,
+        clearing: seed % 4 == 2,
+        engine: if seed % 4 == 0 { Engine::Bft } else { Engine::Raft },
+        chains: Some(3),
+        replicas: Some(if seed % 4 == 0 { 4 } else { 3 }),
+        faulty_ms: Some(24_000),
+        ..Overrides::default()
+    });
 }
