@@ -129,6 +129,7 @@ pub const GOALS: &[Goal] = &[
     // The goals of the rows `keyed` and `restart` take release 0.3 as the baseline.
     more("keyed.plain", "batches without keys, of the baseline", "×", |_| Some(1.0), |_| None),
     more("keyed.sdk", "keyed batches by the SDK, likewise", "×", |_| Some(1.5), |_| Some(3.0)),
+    more("keyed.empty", "the same with empty key tables", "×", |_| None, |_| None),
     more("keyed.http", "keyed batches by HTTP, likewise", "×", |_| Some(1.4), |_| Some(3.0)),
     more("keyed.mix", "keys, holds and refunds, likewise", "×", |_| Some(1.7), |_| Some(4.0)),
     more("keyed.8", "one a request, 8 connections, likewise", "×", |_| Some(1.3), |_| Some(2.5)),

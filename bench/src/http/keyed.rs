@@ -8,7 +8,7 @@ use std::path::Path;
 use std::thread::{scope, sleep};
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
 use xtask::command;
 
@@ -21,6 +21,7 @@ use crate::steps::median;
 
 pub const ROWS: &[&str] = &[
     "keyed.plain",
+    "keyed.empty",
     "keyed.sdk",
     "keyed.http",
     "keyed.mix",
@@ -41,6 +42,11 @@ pub const ROWS: &[&str] = &[
 
 /// Lags are compared at a rate that both releases sustain.
 const STEADY: &str = "keyed.p99";
+/// The key tables of a new cluster are nearly empty, and nothing is sealed. Keys last for a day, so
+/// the tables are always full from ten payments a second on. They are filled after this row.
+const EMPTY: &str = "keyed.empty";
+/// The tables of three chains hold 786,432.
+const FILL_KEYS: f64 = 1e6;
 const HOT: &str = "keyed.hot";
 /// Each load with its row and its seconds. The index catches up before each of these.
 const LIGHT: [(&str, u64, Generator); 6] = [
@@ -53,7 +59,8 @@ const LIGHT: [(&str, u64, Generator); 6] = [
 ];
 /// These outrun the index, so it is busy throughout. HTTP lasts long enough for a request to be
 /// given up as `overloaded`, which takes ten seconds.
-const HEAVY: [(&str, u64, Generator); 4] = [
+const HEAVY: [(&str, u64, Generator); 5] = [
+    (EMPTY, 5, Generator::Sdk("--keys")),
     ("keyed.http", 12, Generator::Wrk(BATCHES, KEYS)),
     ("keyed.sdk", 8, Generator::Sdk("--keys")),
     ("keyed.mix", 6, Generator::Sdk("--keys --hold-percent 10 --payment-refund-percent 2")),
@@ -145,6 +152,12 @@ fn turn(bench: &mut Workbench, program: &Path, name: &str, turns: &mut Turns) ->
         let measured = measured.with_context(|| format!("{row}, {name}"))?;
         eprintln!("{row}, {name}: {}", summary(&[measured]));
         turns.entry(row).or_default().push(measured);
+        let mut keys = measured.rate * seconds as f64;
+        while row == EMPTY && keys < FILL_KEYS {
+            let rate = by_sdk(bench, &prepared, Load { seconds, ..base.clone() }, "--keys")?.rate;
+            ensure!(rate > 0.0, "{name} takes no more keys");
+            keys += rate * seconds as f64;
+        }
     }
     Ok(())
 }
