@@ -1,17 +1,19 @@
 //! Group commit for the texts of concurrent requests.
 //!
 //! A commit costs a sync, and its payments go on together, so small groups also make small blocks.
-//! Under load a transaction therefore waits for half of the payments in flight, while the other half
-//! is in the cluster. A payment that finds the writer idle does not wait.
+//! Under load a transaction therefore waits for the payments in flight, whose callers mostly pay
+//! again at once. A payment that finds the writer idle does not wait.
 
 use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Mutex, mpsc, oneshot};
-use tokio::time::{Instant, timeout_at};
+use futures_util::future::join;
+use tokio::sync::{Mutex, Notify, mpsc, oneshot};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Execution, TextChanges};
+use crate::pool::EARLY_CHECKPOINT_PAGES;
 use crate::{Database, Error, Result};
 
 /// Beyond this, requests wait for a place.
@@ -21,11 +23,17 @@ const GROUP_ROWS: usize = 4_000;
 /// So many outcomes are kept during an outage. The sweep finds out the others.
 const UNWRITTEN_OUTCOMES_MAX: usize = 16_384;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// With at most so many payments in flight, a transaction waits for no further ones.
+/// With at most this many payments in flight, a transaction waits for no others.
 const GATHER_ABOVE: usize = 8;
-/// How long the writer may rest after a commit, for each payment in flight and in total.
-const GATHER_TIME_EACH: Duration = Duration::from_micros(75);
-const GATHER_TIME_MAX: Duration = Duration::from_millis(5);
+/// A larger group saves little, and would leave the cluster idle during its commit.
+const GATHER_CALLERS_MAX: usize = 64;
+/// The writer's rest after a commit is bounded by each of these: a multiple of that commit's
+/// duration, a time for each payment in flight, and a total.
+const GATHER_COMMITS_MAX: u32 = 2;
+const GATHER_TIME_EACH: Duration = Duration::from_micros(300);
+const GATHER_TIME_MAX: Duration = Duration::from_millis(20);
+/// How often the size of SQLite's log is read while texts are written.
+const CHECKPOINT_POLL: Duration = Duration::from_millis(100);
 /// An open submission is read like an executed one, so that outcome can wait for others.
 const OUTCOME_DELAY: Duration = Duration::from_millis(100);
 
@@ -60,8 +68,8 @@ struct Group {
     new_rows: usize,
     /// The most payments in flight that a caller has seen.
     in_flight: usize,
-    /// When the previous transaction ended, and its `in_flight`.
-    previous: Option<(Instant, usize)>,
+    /// The end, the duration and the `in_flight` of the last transaction that had callers.
+    previous: Option<(Instant, Duration, usize)>,
     outcomes_due: Option<Instant>,
     /// No transaction may leave out the outcomes, because one is awaited or decides which texts count.
     has_urgent_outcome: bool,
@@ -105,6 +113,20 @@ impl TextWriter {
     }
 
     pub async fn run(&self, database: &Database) {
+        let committed = Notify::new();
+        let checkpoints = async {
+            while !database.is_postgres() {
+                committed.notified().await;
+                if let Err(error) = database.checkpoint_from(EARLY_CHECKPOINT_PAGES).await {
+                    tracing::debug!(%error, "the checkpoint is left to a commit");
+                }
+                sleep(CHECKPOINT_POLL).await;
+            }
+        };
+        join(self.commit_groups(database, &committed), checkpoints).await;
+    }
+
+    async fn commit_groups(&self, database: &Database, committed: &Notify) {
         let (mut waiting, mut group) = (self.waiting.lock().await, Group::default());
         loop {
             while group.new_rows < GROUP_ROWS {
@@ -117,7 +139,11 @@ impl TextWriter {
                 let Some(job) = job else { break };
                 group.add(job, Instant::now());
             }
+            let has_rows = group.new_rows > 0;
             Box::pin(group.commit(database, Instant::now())).await;
+            if has_rows {
+                committed.notify_one();
+            }
         }
     }
 }
@@ -145,23 +171,31 @@ impl Group {
         if self.callers.is_empty() {
             return self.outcomes_due;
         }
-        let Some((ended, before)) = self.previous else { return Some(now) };
+        let Some((ended, took, before)) = self.previous else { return Some(now) };
         // Replies leave in bursts, so the first new request sees few others.
         let in_flight = self.in_flight.max(before);
-        if in_flight <= GATHER_ABOVE || self.callers.len() >= in_flight / 2 {
+        if in_flight <= GATHER_ABOVE || self.callers.len() >= in_flight.min(GATHER_CALLERS_MAX) {
             return Some(now);
         }
         let rest = GATHER_TIME_EACH * u32::try_from(in_flight).unwrap_or(u32::MAX);
-        Some(ended + rest.min(GATHER_TIME_MAX))
+        Some(ended + rest.min(took * GATHER_COMMITS_MAX).min(GATHER_TIME_MAX))
     }
 
     async fn commit(&mut self, database: &Database, now: Instant) {
-        let Self { mut changes, callers, in_flight, outcomes_due, has_urgent_outcome, .. } =
-            take(self);
+        let Self {
+            mut changes,
+            callers,
+            in_flight,
+            previous,
+            outcomes_due,
+            has_urgent_outcome,
+            ..
+        } = take(self);
         let may_wait = !has_urgent_outcome && changes.executions.len() < GROUP_ROWS;
-        if may_wait && outcomes_due > Some(now) {
-            (self.changes.executions, self.outcomes_due) =
-                (take(&mut changes.executions), outcomes_due);
+        if may_wait && let Some(due) = outcomes_due.filter(|due| *due > now) {
+            // Right after a commit its payments are in the cluster, so outcomes hold up nobody.
+            self.outcomes_due = Some(if due > now + OUTCOME_DELAY / 2 { due } else { now });
+            self.changes.executions = take(&mut changes.executions);
         }
         let result =
             if changes.rows() == 0 { Ok(()) } else { database.write_texts(&changes).await };
@@ -171,7 +205,8 @@ impl Group {
             self.changes.executions = changes.executions;
             (self.has_urgent_outcome, self.outcomes_due) = (true, Some(ended + RETRY_PAUSE));
         }
-        self.previous = Some((ended, in_flight));
+        self.previous =
+            if callers.is_empty() { previous } else { Some((ended, ended - now, in_flight)) };
         let results = std::iter::repeat_n(result.map(|()| Commit::default()), callers.len());
         for (caller, result) in callers.into_iter().zip(results) {
             // It fails if the request has ended.
@@ -237,9 +272,9 @@ mod tests {
     async fn payments_under_load_share_commits_and_prepared_statements() {
         let directory = tempfile::tempdir().unwrap();
         let (database, now) = (Database::of_directory(directory.path()).unwrap(), Instant::now());
-        let mut group = Group { previous: Some((now, 0)), ..Group::default() };
+        let mut group = Group { previous: Some((now, GATHER_TIME_MAX, 0)), ..Group::default() };
         // 245 payments arrive one by one, while the clock stands still.
-        for in_flight in (20..30).flat_map(|half| vec![2 * half; half]) {
+        for in_flight in (20..30).flat_map(|count| vec![count; count]) {
             let ((before, after), (done, _result)) =
                 (payment(Execution::Executed), oneshot::channel());
             for (changes, done) in [(before, Some(done)), (after, None)] {
@@ -262,10 +297,35 @@ mod tests {
     fn a_lone_payment_and_an_outcome_that_deletes_texts_do_not_wait() {
         let (now, (before, after)) = (Instant::now(), payment(Execution::NotExecuted));
         for (changes, done) in [(before, Some(oneshot::channel().0)), (after, None)] {
-            let mut group = Group { previous: Some((now, 1)), ..Group::default() };
+            let mut group = Group { previous: Some((now, GATHER_TIME_MAX, 1)), ..Group::default() };
             group.add(Job { changes, done, in_flight: 1 }, now);
             assert_eq!(group.due(now), Some(now));
         }
+    }
+
+    #[test]
+    fn a_group_waits_for_at_most_two_commits_and_not_at_all_when_it_is_large() {
+        let (now, took) = (Instant::now(), Duration::from_millis(1));
+        let mut group = Group { previous: Some((now, took, 1_000)), ..Group::default() };
+        for count in 1..=GATHER_CALLERS_MAX {
+            let (changes, done) = (payment(Execution::Executed).0, Some(oneshot::channel().0));
+            group.add(Job { changes, done, in_flight: count }, now);
+            let rest = if count < GATHER_CALLERS_MAX { 2 * took } else { Duration::ZERO };
+            assert_eq!(group.due(now), Some(now + rest));
+        }
+    }
+
+    #[tokio::test]
+    async fn an_early_checkpoint_needs_a_long_log_and_no_writer() {
+        let directory = tempfile::tempdir().unwrap();
+        let database = Database::of_directory(directory.path()).unwrap();
+        let _writer = database.begin().await.unwrap();
+        let size = || database.location().sqlite_file().metadata().unwrap().len();
+        let before = size();
+        database.checkpoint_from(EARLY_CHECKPOINT_PAGES).await.unwrap();
+        assert_eq!(size(), before);
+        database.checkpoint_from(1).await.unwrap();
+        assert!(size() > before);
     }
 
     #[tokio::test]
