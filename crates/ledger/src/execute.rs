@@ -125,8 +125,7 @@ impl Ledger {
         let is_reconfigured = !block.rules_changes.is_empty()
             || validator_set != self.header.validator_set
             || self.bft().is_some_and(|bft| bft.since == block.height);
-        let height = block.height;
-        let outcomes = block.into_outcomes();
+        let (height, outcomes) = (block.height, block.into_outcomes());
         let receipts = receipts_root(&outcomes.commitment(body));
         let channels_root = self.core.channels.commit();
         let is_idle = body.is_time_only() && channels_root == self.header.channels_root;
