@@ -27,6 +27,15 @@ pub struct Block {
     certified: OnceLock<Box<Certified>>,
 }
 
+/// The other fields are derived or cached.
+impl PartialEq for Block {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.header, &self.body, &self.outcomes) == (&other.header, &other.body, &other.outcomes)
+    }
+}
+
+impl Eq for Block {}
+
 impl Block {
     /// # Errors
     /// [`StorageFault::Corrupt`] if the bytes are not canonical, or if body and outcomes do not fit
