@@ -26,6 +26,17 @@ const INTERNAL: [&str; 6] = [
 const ALLOWED: [&str; 3] =
     ["constructible_struct_adds_field", "enum_struct_variant_field_added", "enum_variant_added"];
 
+/// Released items that are now re-exported from another crate, which the tool reports as missing.
+/// `cli/tests/program.rs` compiles them under their released paths instead.
+const REEXPORTED: [&str; 6] = [
+    "function tributary_gateway::clearing::headroom_of,",
+    "function tributary_import::source::parse_encoding,",
+    "CELL_BYTES_MAX in file crates/import/src/limits.rs",
+    "COLUMNS_MAX in file crates/import/src/limits.rs",
+    "LINES_ABOVE_HEADER_MAX in file crates/import/src/limits.rs",
+    "ROW_BYTES_MAX in file crates/import/src/limits.rs",
+];
+
 #[derive(clap::Args)]
 pub struct Options {
     /// Check only these packages, such as tributary-client
@@ -120,12 +131,30 @@ fn unhide(file: &Path) -> Result<PathBuf> {
 fn breaking_changes(report: &str) -> Vec<&str> {
     let is_allowed =
         |section: &str| section.split_once(':').is_some_and(|it| ALLOWED.contains(&it.0));
-    report.split("--- failure ").skip(1).filter(|section| !is_allowed(section)).collect()
+    report
+        .split("--- failure ")
+        .skip(1)
+        .filter(|section| !is_allowed(section) && !has_only_reexports(section))
+        .collect()
+}
+
+fn has_only_reexports(section: &str) -> bool {
+    let Some((head, items)) = section.split_once("Failed in:") else { return false };
+    let is_listed = |item: &str| REEXPORTED.iter().any(|it| item.trim().starts_with(it));
+    head.contains("_missing:") && items.trim().split('\n').all(is_listed)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_reexport_hides_no_other_removal() {
+        let report =
+            format!("--- failure function_missing: a ---\nFailed in:\n  {}\n", REEXPORTED[0]);
+        assert!(breaking_changes(&report).is_empty());
+        assert_eq!(breaking_changes(&(report + "  function other,\n")).len(), 1);
+    }
 
     #[test]
     fn a_new_variant_is_allowed_and_a_removal_is_not() {
