@@ -75,9 +75,15 @@ fn help_manual_pages_and_completions_have_the_new_forms_only() {
 /// `cargo xtask api` cannot follow these into the crates that now define them.
 #[test]
 fn reexported_items_keep_their_released_paths() {
+    use tributary_client::{AskError, AssetId, Client, InstitutionId, MemberHeadroom};
     use tributary_import::{limits, source};
 
-    let _ = tributary_gateway::clearing::headroom_of;
+    fn has_signature(
+        _: impl AsyncFn(&Client, AssetId, InstitutionId) -> Result<MemberHeadroom, AskError>,
+    ) {
+    }
+
+    has_signature(tributary_gateway::clearing::headroom_of);
     assert_eq!(source::parse_encoding("utf-8").map(|it| it.name()), Ok("UTF-8"));
     assert_eq!((limits::CELL_BYTES_MAX, limits::ROW_BYTES_MAX), (64 << 10, 1 << 20));
     assert_eq!((limits::COLUMNS_MAX, limits::LINES_ABOVE_HEADER_MAX), (1_024, 100));

@@ -11,6 +11,7 @@ pub fn reach(
     seeds: impl Iterator<Item = u64>,
     options: impl Fn(u64) -> Overrides,
 ) {
+    assert!(!lines.is_empty(), "no seed would run");
     let lines = Vec::from_iter(lines.iter().map(AsRef::as_ref));
     let (mut never, mut runs) = (lines.clone(), Vec::<(u64, Vec<&str>)>::new());
     for seed in seeds {
