@@ -40,6 +40,8 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
 
     let shop = Holder::issue(&cluster, "merchant m1");
     cluster.says("certificates list", 0, &["till institution revoked", "reader merchant valid"]);
+    let by_file = format!("certificates show {}/certificate.pem", shop.folder.display());
+    cluster.says(&by_file, 0, &["reader merchant valid"]);
     cluster.signal("shard-3", Signal::SIGSTOP);
     let hasty = revoke(&shop.folder, Duration::from_secs(2));
     cluster.says_in_time(&hasty, &["no node has confirmed"], 3, &["shard-3 false"]);

@@ -29,7 +29,7 @@ enum CertificatesCommand {
     List,
     /// Show one certificate. JSON and CSV also have its identity and its key's fingerprint.
     Show {
-        /// Its holder's name, or its file in `list` if that name has several.
+        /// Its PEM file, or its holder's name for the one that expires last.
         name: String,
     },
     /// Make a CA of your own institution, for `charter add-ca` or `charter admit`.

@@ -1,6 +1,6 @@
 //! `certificates list` and `show`: the CA's copies of what it has issued, with expiry and status.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use serde_json::json;
@@ -18,7 +18,9 @@ use crate::output::{Format, Rows, cells, print_all_or_one};
 use crate::times::iso;
 
 pub async fn run(layout: &Layout, ca: &Path, wanted: Option<String>, format: Format) -> Result<()> {
-    let (paths, revoked) = (copies(ca)?, revoked_keys(layout).await?);
+    let given_file = wanted.as_ref().map(PathBuf::from).filter(|it| it.is_file());
+    let paths = given_file.map_or_else(|| copies(ca), |it| Ok(vec![it]))?;
+    let revoked = revoked_keys(layout).await?;
     let mut rows = Rows::new(&["name", "role", "status", "expires", "file", "identity", "key"])
         .in_table(&["name", "role", "status", "expires", "file"]);
     let mut documents = Vec::new();
@@ -42,7 +44,17 @@ pub async fn run(layout: &Layout, ca: &Path, wanted: Option<String>, format: For
         }));
         rows.push(cells![name, role, status, expires, file, identity, key]);
     }
-    print_all_or_one(format, rows, &documents, &["name", "file"], wanted)
+    let named =
+        Vec::from_iter(documents.iter().filter(|it| it["name"].as_str() == wanted.as_deref()));
+    if named.len() > 1 {
+        tell(&format!(
+            "Of {} with that name, this one expires last: see `certificates list`.",
+            named.len()
+        ));
+    }
+    let last =
+        named.iter().max_by_key(|it| it["expires"].as_str()).and_then(|it| it["file"].as_str());
+    print_all_or_one(format, rows, &documents, &["name", "file"], last.or(wanted.as_deref()))
 }
 
 /// The revocation lists of all nodes that answer, as one text. The CA itself keeps no such list.
