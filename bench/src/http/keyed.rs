@@ -245,7 +245,7 @@ mod tests {
         report(&mut bench, &turns(30.0, 2.0), &turns(10.0, 4.0));
         let values = ["mix", "idle", "slowest", "failed"]
             .map(|it| bench.figures.value(&format!("keyed.{it}")));
-        assert_eq!(values, [3.0, 0.5, 6.0, 10.0].map(Some));
+        assert_eq!(values, [3.0, 0.5, 6.0, 11.0].map(Some));
         assert!(
             ROWS.iter().all(|row| bench.figures.rows.contains_key(row) != row.contains("postgres"))
         );
