@@ -68,7 +68,7 @@ const SIGNERS: &[&str] = &[
     "refused, key kept too briefly",
 ];
 /// These seeds reach all lines. Further ones run only if they no longer do.
-const SEEDS: [u64; 4] = [22, 47, 93, 110];
+const SEEDS: [u64; 4] = [47, 93, 21, 25];
 
 #[test]
 fn resolutions_pass_and_dishonest_members_are_refused() {
