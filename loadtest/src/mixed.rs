@@ -12,6 +12,7 @@ pub mod keys;
 mod sdk;
 mod steps;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -144,7 +145,7 @@ impl MixedLoad {
                 .filter(|(_, it)| it.code.as_ref().is_ok_and(|code| code.is_pending()));
             lock(pending).note(open.map(|(item, it)| (it.id, client.chain_for(&item.payment))));
             let codes = answers.into_iter().map(|answer| answer.code).collect();
-            Ok(AnsweredRequest { due, sent, answered, codes })
+            Ok(AnsweredRequest { due, sent, answered, codes, types: count_types(&items) })
         };
         join_all(parts.into_iter().map(send)).await.into_iter().collect()
     }
@@ -161,6 +162,21 @@ impl MixedLoad {
         }
         Ok(())
     }
+}
+
+fn count_types(items: &[Item]) -> BTreeMap<&'static str, u64> {
+    let mut counts = BTreeMap::new();
+    for item in items {
+        let name = match item.step {
+            Step::Pay => continue,
+            Step::Hold => "holds",
+            Step::Capture(_) => "captures",
+            Step::Void(_) => "voids",
+            Step::Refund(_) => "refunds",
+        };
+        *counts.entry(name).or_default() += 1;
+    }
+    counts
 }
 
 /// Fails unless the rules of every chain have keys, holds and refunds of payments.

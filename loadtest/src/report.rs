@@ -131,8 +131,10 @@ fn payments(result: &LoadResult) -> String {
         ("refused", counts.refused),
     ];
     let outcomes = result.outcomes.iter().map(|(name, count)| row((name, *count)));
+    let types =
+        result.sent_by_type.iter().map(|(name, count)| row((&format!("{name} sent"), *count)));
     let tables = [
-        table(["", "payments", "of those due"], stages.map(row)),
+        table(["", "payments", "of those due"], stages.into_iter().map(row).chain(types)),
         table(["outcome", "payments", "of those due"], outcomes),
     ];
     section("Payments", &columns(&tables))

@@ -79,6 +79,9 @@ pub struct LoadResult {
     /// How long memory, disks and limits would last under this load.
     #[serde(default)]
     pub outlook: Outlook,
+    /// The holds, captures, voids and refunds of payments among the sent payments.
+    #[serde(default)]
+    pub sent_by_type: BTreeMap<String, u64>,
     /// What `--merge` reads. Only the result of a part has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub measurement: Option<Measurement>,
@@ -135,6 +138,7 @@ impl LoadResult {
             settlement_over_time: lags.clone(),
             keys: measurement.keys.clone(),
             outlook: measurement.outlook.clone(),
+            sent_by_type: stats.sent_by_type.clone(),
             measurement: None,
         }
     }

@@ -45,7 +45,7 @@ pub fn parties() -> Parties {
 /// A request that was due, sent and answered at these times.
 pub fn request(times_ms: [u64; 3], codes: Vec<Code>) -> AnsweredRequest {
     let [due, sent, answered] = times_ms.map(Duration::from_millis);
-    AnsweredRequest { due, sent, answered, codes }
+    AnsweredRequest { due, sent, answered, codes, types: [].into() }
 }
 
 /// One request of a load of 100 payments in one second, whose p99 must be below 50 ms.

@@ -136,7 +136,8 @@ impl Sender {
         }));
         let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
         let codes = results.into_iter().map(code).collect();
-        Ok(Answered::Whole(AnsweredRequest { due, sent, answered: self.begin.elapsed(), codes }))
+        let answered = self.begin.elapsed();
+        Ok(Answered::Whole(AnsweredRequest { due, sent, answered, codes, types: [].into() }))
     }
 }
 

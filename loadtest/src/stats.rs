@@ -39,6 +39,9 @@ pub struct LoadStats {
     pub counts: Counts,
     /// Number of sent payments by outcome, or by the reason why they have none.
     pub outcomes: BTreeMap<String, u64>,
+    /// The holds, captures, voids and refunds of payments among the sent payments.
+    #[serde(default)]
+    pub sent_by_type: BTreeMap<String, u64>,
     /// From due to answered. Payments that were not sent or not answered count with the time that
     /// they waited. Refusals do not count, because quick ones would improve it.
     pub latency: Latencies,
@@ -67,6 +70,8 @@ pub struct AnsweredRequest {
     pub answered: Duration,
     /// The outcome code of each payment, or why it has no outcome.
     pub codes: Vec<Result<OutcomeCode, ItemError>>,
+    /// The types of those that are not plain payments.
+    pub types: BTreeMap<&'static str, u64>,
 }
 
 impl Counts {
@@ -98,6 +103,7 @@ impl LoadStats {
     pub fn add(&mut self, request: &AnsweredRequest) {
         let AnsweredRequest { due, sent, answered, .. } = *request;
         let (counts, overloaded) = self.count(&request.codes);
+        add_by_name(&mut self.sent_by_type, &request.types);
         let (late, response) = (sent.saturating_sub(due), answered.saturating_sub(sent));
         self.late_max = self.late_max.max(late);
         self.send_delay.record(late, counts.sent);
@@ -126,9 +132,8 @@ impl LoadStats {
     /// Adds a load that had the same begin and duration.
     pub fn merge(&mut self, other: &Self) {
         self.counts.merge(&other.counts);
-        for (name, count) in &other.outcomes {
-            add(self.outcomes.entry(name.clone()).or_default(), *count);
-        }
+        add_by_name(&mut self.outcomes, &other.outcomes);
+        add_by_name(&mut self.sent_by_type, &other.sent_by_type);
         self.latency.merge(&other.latency);
         self.committed_latency.merge(&other.committed_latency);
         self.send_delay.merge(&other.send_delay);
@@ -183,6 +188,12 @@ impl LoadStats {
 /// Saturates, because counts can come from a file.
 fn add(sum: &mut u64, count: u64) {
     *sum = sum.saturating_add(count);
+}
+
+fn add_by_name(sums: &mut BTreeMap<String, u64>, counts: &BTreeMap<impl ToString, u64>) {
+    for (name, count) in counts {
+        add(sums.entry(name.to_string()).or_default(), *count);
+    }
 }
 
 fn index(time: Duration, period_ms: u64) -> usize {

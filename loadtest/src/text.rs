@@ -22,6 +22,7 @@ pub fn render(result: &LoadResult, comparison: Option<&Comparison>) -> String {
     }
     lines.push(format!("payments: {due} due, {sent} sent, {answered} answered, {refused} refused"));
     lines.extend(result.outcomes.iter().map(|(outcome, count)| format!("{outcome}: {count}")));
+    lines.extend(result.sent_by_type.iter().map(|(name, count)| format!("{name}: {count} sent")));
     if let Some(accepted) = result.accepted_per_second.filter(|_| result.payments.pending > 0) {
         let at_once = result.payments_per_second;
         lines.push(format!("rates: {accepted:.0}/s accepted, {at_once:.0}/s committed at once"));

@@ -139,6 +139,8 @@ fn keys_holds_and_refunds_pass_through_sdk_and_gateway() {
             assert_eq!(total(&rules, "holds"), 0);
             let refunds = total(&rules, "refunded") - refunded;
             refunded += refunds;
+            assert_eq!(result["sent_by_type"]["refunds"].as_u64().unwrap_or(0), refunds);
+            assert_eq!(result["sent_by_type"]["voids"], result["outcomes"]["voided"]);
             // Each committed payment or capture brings a penny, and each refund takes one.
             let committed = result["outcomes"]["committed"].as_u64().unwrap();
             assert_eq!(money_of_merchants(&cluster) - before, committed - 2 * refunds);
