@@ -45,10 +45,15 @@ pub struct NodeWatch {
 }
 
 impl Outlook {
-    pub fn sentences(&self) -> Vec<String> {
-        let tightest = tightest(&self.forecasts);
+    /// After a short load, only the forecasts of the chains' limits are worth reading.
+    pub fn sentences(&self, duration_seconds: u64) -> Vec<String> {
+        let is_long = duration_seconds >= MEMORY_DURATION_MIN.as_secs();
+        let mut tightest = tightest(&self.forecasts);
+        tightest.retain(|it| is_long || it.forecast.resource.chain.is_some());
         let mut sentences: Vec<_> = tightest.iter().map(|it| it.sentence()).collect();
-        if tightest.iter().any(|it| it.forecast.window_seconds < MEMORY_WINDOW_MIN.as_secs()) {
+        if is_long
+            && tightest.iter().any(|it| it.forecast.window_seconds < MEMORY_WINDOW_MIN.as_secs())
+        {
             sentences.push(format!(
                 "memory and disk are rough figures in a load of less than {}",
                 span(MEMORY_WINDOW_MIN.as_secs())

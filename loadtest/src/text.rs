@@ -50,7 +50,8 @@ pub fn render(result: &LoadResult, comparison: Option<&Comparison>) -> String {
 
 /// How long memory, disks and limits would last.
 pub fn forecasts(result: &LoadResult) -> impl Iterator<Item = String> {
-    result.outlook.sentences().into_iter().map(|sentence| format!("forecast: {sentence}"))
+    let sentences = result.outlook.sentences(result.goal.duration_seconds);
+    sentences.into_iter().map(|sentence| format!("forecast: {sentence}"))
 }
 
 /// What the load asked of the cluster.
