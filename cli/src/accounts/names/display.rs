@@ -51,8 +51,10 @@ pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<(
     let shown = match command {
         NamesCommand::List => all(&book).await.context("cannot read the display names")?,
         NamesCommand::Show { account } => {
-            let mut names = all(&book).await.context("cannot read the display names")?;
-            names.retain(|(name, _)| *name == account);
+            let ids = book.namesakes(&account);
+            let stored = book.of_accounts(&ids).await.context("cannot read the display names")?;
+            let texts = ids.iter().filter_map(|id| stored.get(*id)?.display_name.clone());
+            let names: BTreeSet<_> = texts.map(|text| (account, text)).collect();
             ensure!(!names.is_empty(), "{account} has no display name: see `names list`");
             names
         }

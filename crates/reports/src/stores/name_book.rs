@@ -273,7 +273,8 @@ impl NameBook {
         !self.database.is_postgres() && self.files.exist()
     }
 
-    fn namesakes(&self, name: &AccountName) -> [AccountId; 2] {
+    /// The ids under which the customer and the merchant of this name have their profiles.
+    pub fn namesakes(&self, name: &AccountName) -> [AccountId; 2] {
         [AccountClass::User, AccountClass::Hf]
             .map(|class| ProfileKey::named(class, self.institution, name).as_id())
     }
