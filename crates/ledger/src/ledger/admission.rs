@@ -206,7 +206,7 @@ fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
         return Err(AdmissionError::Terms);
     }
     check_count("bytes of terms", terms.bytes_max, BATCH_TERMS_BYTES_MAX)?;
-    // Each quote counts as a further leg too.
+    // Each quote counts as an additional leg.
     if terms.further_legs == 0 {
         return Ok(());
     }
