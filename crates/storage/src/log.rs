@@ -67,7 +67,7 @@ pub struct RaftEngineLog {
     engine: Arc<OpenEngine>,
     records: BTreeMap<ChainId, LogRecord>,
     /// Empty between writes, which reuse its memory. The engine keeps at most 8 MiB of it.
-    batch: LogBatch,
+    batch: Option<LogBatch>,
 }
 
 impl RaftEngineLog {
@@ -82,7 +82,7 @@ impl RaftEngineLog {
         let engine = Arc::new(OpenEngine::open(directory, limits)?);
         let records = engine.recover_records()?;
         leftover::delete(&engine.path)?;
-        Ok(Self { engine, records, batch: LogBatch::default() })
+        Ok(Self { engine, records, batch: None })
     }
 
     /// Keeps the log small. It may be used on another thread.
@@ -95,7 +95,7 @@ impl RaftEngineLog {
 impl LogStore for RaftEngineLog {
     fn write(&mut self, writes: Vec<LogWrite>) -> Result<(), StorageFault> {
         // If the write fails, the batch is dropped, so the next write starts with an empty one.
-        let mut batch = std::mem::take(&mut self.batch);
+        let mut batch = self.batch.take().unwrap_or_default();
         let mut changed: BTreeMap<ChainId, LogRecord> = BTreeMap::new();
         for write in writes {
             let chain = write.chain;
@@ -117,8 +117,8 @@ impl LogStore for RaftEngineLog {
             changed.insert(chain, step.record);
         }
         self.engine.write(&mut batch)?;
-        self.batch = batch;
-        self.records.append(&mut changed);
+        self.batch = Some(batch);
+        self.records.extend(changed);
         Ok(())
     }
 
