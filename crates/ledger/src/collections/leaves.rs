@@ -13,6 +13,8 @@ use tributary_types::{Domain, Hash};
 const BLOCK_BYTES: usize = 64;
 /// This many leaves of one size are hashed together.
 const GATHERED_MAX: usize = 64;
+/// Room for a typical leaf and its padding, so that the buffer does not grow field by field.
+const FIRST_LEAF_BYTES: usize = 8 * BLOCK_BYTES;
 
 /// Collects leaves in order and hashes them in groups. The memory can be reused: see
 /// [`Leaves::drain`].
@@ -40,7 +42,11 @@ impl Leaves {
     /// `count` is the expected number of leaves.
     pub(crate) fn new(domain: Domain, count: usize) -> Self {
         let hashes = Vec::with_capacity(count);
-        Self { domain, count: 0, hashes, groups: Default::default(), current: 0 }
+        let mut groups: [Group; CHUNK_BLOCKS] = Default::default();
+        if count > 0 {
+            groups[0].inputs.reserve(FIRST_LEAF_BYTES);
+        }
+        Self { domain, count: 0, hashes, groups, current: 0 }
     }
 
     /// Adds the leaf of the bytes that `encode` appends.
@@ -80,7 +86,9 @@ impl Leaves {
     fn record_leaf(&mut self) {
         let group = &mut self.groups[self.current];
         if group.places.is_empty() {
-            group.inputs.reserve(GATHERED_MAX * (self.current + 1) * BLOCK_BYTES);
+            let expected = self.hashes.capacity().min(GATHERED_MAX);
+            group.places.reserve(expected);
+            group.inputs.reserve(expected * (self.current + 1) * BLOCK_BYTES);
         }
         group.places.push(self.count);
         self.count += 1;
@@ -104,7 +112,9 @@ impl Leaves {
 
     fn flush(&mut self) {
         for (blocks, group) in (1..).zip(&mut self.groups) {
-            group.flush(blocks, self.domain, &mut self.hashes);
+            if !group.places.is_empty() {
+                group.flush(blocks, self.domain, &mut self.hashes);
+            }
         }
     }
 }
