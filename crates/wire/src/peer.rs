@@ -19,7 +19,8 @@ pub struct PeerFrame {
 impl PeerFrame {
     #[must_use]
     pub fn encode(chain: ChainId, from: u16, message: &impl Encode) -> Vec<u8> {
-        let mut bytes = Vec::new();
+        let mut bytes =
+            Vec::with_capacity(ChainId::BYTES_MIN + u16::BYTES_MIN + message.bytes_estimate());
         chain.encode(&mut bytes);
         from.encode(&mut bytes);
         message.encode(&mut bytes);
