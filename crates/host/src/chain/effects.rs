@@ -61,7 +61,7 @@ impl ChainDriver {
     /// An append also tells that the block before it is committed. If the follower executed that
     /// block at once, it could confirm the new one only afterwards, and the leader's callers would
     /// wait for both. Any other input ends the wait too, so a follower with a backlog loses no time.
-    fn should_confirm_first(&self) -> bool {
+    pub(super) fn should_confirm_first(&self) -> bool {
         self.writes_under_way > 0
             && !self.replica.is_leader()
             && self.replica.is_about_to_execute()
@@ -152,6 +152,10 @@ impl ChainDriver {
             self.replica.handle_persisted(number);
             return Ok(());
         };
+        self.queue_write(number, write)
+    }
+
+    pub(super) fn queue_write(&mut self, number: u64, write: LogWrite) -> Result<(), End> {
         self.writes_under_way += 1;
         let done = self.outputs.completed.clone();
         self.outputs.log_jobs.send(LogJob { number, write, done }).map_err(|_| End::Gone)

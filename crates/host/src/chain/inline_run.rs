@@ -58,6 +58,21 @@ impl ChainDriver {
         (self.is_running() && self.may_bypass_log_thread(write)).then_some(*number)
     }
 
+    /// Passes that write to the log's thread, whose confirmation wakes the chain's thread.
+    pub(super) fn queue_left_write(&mut self) {
+        if !self.has_little_to_do() {
+            return;
+        }
+        match self.left_effect.take() {
+            Some(Effect::Persist(number, write)) => match self.queue_write(number, write) {
+                Ok(()) if self.should_confirm_first() => self.progress = Progress::Idle,
+                Ok(()) => self.advance_inline(),
+                Err(end) => self.ended = Some(end),
+            },
+            other => self.left_effect = other,
+        }
+    }
+
     /// That write is durable.
     pub(super) fn confirm_inline(&mut self, number: u64) {
         self.left_effect = None;

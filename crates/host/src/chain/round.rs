@@ -57,8 +57,9 @@ fn sync(chains: &[Arc<SharedChain>]) {
     });
     match write_together(&log, writes.collect()) {
         Ok(true) => drivers.into_iter().for_each(|(number, driver)| driver.confirm_inline(number)),
-        // The log is busy or slow, so the chains' threads take over.
-        Ok(false) => {}
+        // The log is busy or slow, so another thread writes. For a single chain, its own is the quickest.
+        Ok(false) if drivers.len() == 1 => {}
+        Ok(false) => drivers.into_iter().for_each(|(_, driver)| driver.queue_left_write()),
         Err(fault) => {
             let mut end = Some(End::Storage(fault));
             for (_, driver) in drivers {
