@@ -5,6 +5,7 @@
 //! take over at any time, and writes keep their order.
 
 use std::mem::take;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::task::yield_now;
@@ -15,17 +16,24 @@ use super::driver::{ChainDriver, End};
 use super::shared_chain::SharedChain;
 use crate::storage::log::{SLOW_SYNC_INLINE, SharedLog};
 
+/// After a round of this many chains, a node counts as busy.
+const BUSY_CHAINS_MIN: usize = 3;
+
 /// The chains of a node whose inline runs have stopped at a log write.
 #[derive(Default)]
-pub struct Round(Mutex<Vec<Arc<SharedChain>>>);
+pub struct Round {
+    chains: Mutex<Vec<Arc<SharedChain>>>,
+    is_busy: AtomicBool,
+}
 
 impl Round {
-    /// Returns whether a round will go on with the chain. A leader begins none: on an idle node its
+    /// Returns whether a round will go on with the chain. On an idle node a leader begins none: its
     /// own thread writes the log, so that the network thread stays free for the followers' answers.
     pub(super) fn join(chain: &Arc<SharedChain>, driver: &ChainDriver) -> bool {
         let round = &driver.outputs.round;
-        let mut chains = round.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if driver.left_write().is_none() || chains.is_empty() && driver.replica.is_leader() {
+        let mut chains = round.chains.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_idle = chains.is_empty() && !round.is_busy.load(Ordering::Relaxed);
+        if driver.left_write().is_none() || is_idle && driver.replica.is_leader() {
             return false;
         }
         if chains.is_empty() {
@@ -38,7 +46,8 @@ impl Round {
     async fn run(self: Arc<Self>) {
         // Each yield lets the runtime send the queued frames and read the arrived ones.
         yield_now().await;
-        let chains = take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let chains = take(&mut *self.chains.lock().unwrap_or_else(PoisonError::into_inner));
+        self.is_busy.store(chains.len() >= BUSY_CHAINS_MIN, Ordering::Relaxed);
         sync(&chains);
         yield_now().await;
         chains.iter().for_each(|chain| chain.wake_if_needed());
