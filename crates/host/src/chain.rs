@@ -37,6 +37,7 @@ mod round;
 mod shared_chain;
 mod signing;
 mod snapshots;
+mod ticker;
 
 pub use driver::{ChainDriver, Outputs, Queues};
 pub use evaluate::evaluate;
@@ -51,3 +52,4 @@ pub use published::{CertifiedView, Published, PublishedStatus};
 pub use round::Round;
 pub use signing::ChainKey;
 pub use snapshots::Snapshots;
+pub use ticker::Ticker;

@@ -14,7 +14,7 @@ use tributary_decisions::reads::aligned_reads::AlignedReads;
 use tributary_replica::store::StorageFault;
 use tributary_replica::{Effect, Fatality, Now, Replica, RequestId};
 use tributary_service::wall_clock;
-use tributary_types::{AccountId, ChainId, millis};
+use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::Submitted;
 
 use super::capture::Captures;
@@ -30,6 +30,7 @@ use super::published::{CertifiedView, Published};
 use super::round::Round;
 use super::signing::ChainKey;
 use super::snapshots::Snapshots;
+use super::ticker::{ChainClock, Ticker};
 use crate::history::archive::ArchiveJob;
 use crate::history::archive::blocks::BlockReader;
 use crate::history::archive::missing::MissingBlocks;
@@ -45,8 +46,8 @@ use crate::storage::sealed::SealedJobs;
 const RESIGN_WAIT_MS_MAX: u64 = 2_000;
 /// How long a stopping replica waits for its checkpoint.
 const CHECKPOINT_WAIT_MS_MAX: u64 = 5_000;
-/// How old the replica's time may be before it is told the time again.
-const CLOCK_AGE_MS_MAX: u64 = 2;
+/// The longest sleep of a chain's thread. The [`Ticker`] wakes it sooner if it is needed.
+const SLEEP_MAX: Duration = Duration::from_secs(2);
 /// Most inputs that are taken before effects are carried out again.
 const INPUTS_MAX: usize = 64;
 /// How often gauges and pulse are updated.
@@ -70,6 +71,7 @@ pub struct Outputs {
     /// For log writes that the chain makes itself.
     pub log: Arc<SharedLog>,
     pub round: Arc<Round>,
+    pub ticker: Arc<Ticker>,
     pub log_jobs: Sender<LogJob>,
     pub archive: Sender<ArchiveJob>,
     /// Each job gets a clone, through which it reports its completion to the chain.
@@ -163,10 +165,8 @@ pub struct ChainDriver {
     /// Whether the chain runs BFT and the topology lacks `uses_bft`, as last logged.
     pub(super) is_bft_undeclared: bool,
     next_request: u64,
-    tick: Duration,
-    started: Instant,
-    /// When the replica was last told the time.
-    clock_updated_at: Option<Instant>,
+    pub(super) tick: Duration,
+    clock: ChainClock,
     next_measure: Instant,
 }
 
@@ -199,6 +199,7 @@ impl ChainDriver {
             is_bft_undeclared: false,
             metrics: ChainMetrics::new(replica.ledger()),
             reporter: LedgerReporter::default(),
+            clock: outputs.ticker.clock(tick, Instant::now()),
             replica,
             queues,
             outputs,
@@ -214,8 +215,6 @@ impl ChainDriver {
             wakes_at: Instant::now(),
             next_request: 0,
             tick,
-            started: Instant::now(),
-            clock_updated_at: None,
             next_measure: Instant::now(),
         }
     }
@@ -266,33 +265,29 @@ impl ChainDriver {
             if is_over || is_done(self) {
                 return Ok(());
             }
-            self.take_inputs(self.max_wait());
+            self.take_inputs(self.max_wait().min(self.tick));
         }
     }
 
-    /// Tells the replica the time, unless it was told within [`CLOCK_AGE_MS_MAX`].
+    /// Tells the replica the time, unless it has just been told.
     pub(super) fn update_clock(&mut self) {
         let now = Instant::now();
-        let age = self.clock_updated_at.map(|told| now.duration_since(told));
-        if age.is_some_and(|age| age < Duration::from_millis(CLOCK_AGE_MS_MAX)) {
-            return;
-        }
-        self.clock_updated_at = Some(now);
+        let Some(monotonic_ms) = self.clock.advance(now) else { return };
         let lacks_blocks = self.saving.is_some() || self.outputs.missing.may_lack_blocks();
         self.replica.handle_archive_state(lacks_blocks);
-        self.replica.handle_tick(self.now());
+        self.replica.handle_tick(Now { wall: wall_clock(), monotonic_ms });
         if now >= self.next_measure {
             self.next_measure = now + Duration::from_millis(MEASURE_INTERVAL_MS);
             self.inspect(now);
         }
     }
 
-    /// How long to wait for an input: a tick, or less if a block is due before that.
+    /// How long to wait for an input: until a block is due.
     pub(super) fn max_wait(&self) -> Duration {
         let due = self.replica.ledger().next_due().filter(|_| self.replica.is_leader());
         let until_due = due.map(|due| Duration::from_millis(due.since_ms(wall_clock())));
         let first = until_due.into_iter().chain(self.replica.next_block_in()).min();
-        first.map_or(self.tick, |it| it.max(Duration::from_millis(CLOCK_AGE_MS_MAX)).min(self.tick))
+        first.unwrap_or(SLEEP_MAX).clamp(Duration::from_millis(ChainClock::AGE_MS_MAX), SLEEP_MAX)
     }
 
     /// An idle chain waits for one input. A busy one takes inputs that are there already.
@@ -301,6 +296,7 @@ impl ChainDriver {
             self.replica.handle_space_wanted();
         }
         match self.progress {
+            Progress::Idle if wait.is_zero() && self.queues.are_empty() => {}
             Progress::Idle => self.take_input(wait),
             Progress::Busy => {
                 let mut left = INPUTS_MAX;
@@ -403,11 +399,7 @@ impl ChainDriver {
         id
     }
 
-    fn now(&self) -> Now {
-        Now { wall: wall_clock(), monotonic_ms: self.monotonic_ms() }
-    }
-
     pub(super) fn monotonic_ms(&self) -> u64 {
-        millis(self.started.elapsed())
+        self.clock.ms_at(Instant::now())
     }
 }

@@ -1,7 +1,7 @@
 //! Runs a small input inline: on the thread that brings it instead of the chain's own thread.
 //! [`super::shared_chain`] says when and why.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tributary_replica::{Effect, Replica, Reply};
 
@@ -10,6 +10,9 @@ use super::effects::{INLINE_BYTES_MAX, Progress};
 use super::input::{PeerInput, Request};
 use super::shared_chain::Input;
 use crate::node::stop::StopState;
+
+/// Due times are whole milliseconds, so two readings of the same one differ by this much.
+const DUE_TOLERANCE: Duration = Duration::from_millis(1);
 
 impl ChainDriver {
     /// Whether this input may run inline: it is small, and the chain has nothing else to do
@@ -20,6 +23,7 @@ impl ChainDriver {
             Input::Request(Request::Submit { batch, .. }) => {
                 batch.owner_signatures.is_empty() && batch.fits(INLINE_BYTES_MAX)
             }
+            Input::Tick => self.queues.space_wanted.is_empty(),
             _ => false,
         };
         is_small && self.progress == Progress::Idle && self.has_little_to_do()
@@ -48,6 +52,7 @@ impl ChainDriver {
         match input {
             Input::Peer(input) => self.take_peer(input),
             Input::Request(request) => self.take_request(request),
+            Input::Tick => {}
         }
         self.advance_inline();
     }
@@ -86,7 +91,7 @@ impl ChainDriver {
     pub(super) fn has_work_left(&self) -> bool {
         self.ended.is_some()
             || self.progress == Progress::Busy
-            || Instant::now() + self.max_wait() < self.wakes_at
+            || Instant::now() + self.max_wait() + DUE_TOLERANCE < self.wakes_at
     }
 
     fn advance_inline(&mut self) {

@@ -22,6 +22,7 @@ use crossbeam_channel::{Receiver, Select, Sender, TrySendError, bounded};
 use super::driver::{ChainDriver, ChainFault, End, Queues};
 use super::input::{PeerInput, Request};
 use super::round::Round;
+use super::ticker::Ticker;
 use crate::node::stop::StopState;
 
 /// An input that may run inline.
@@ -31,6 +32,8 @@ pub enum Input {
     Peer(PeerInput),
     /// From the server.
     Request(Request),
+    /// From the node's [`Ticker`].
+    Tick,
 }
 
 /// See the module head.
@@ -53,9 +56,10 @@ impl SharedChain {
     ///
     /// # Errors
     /// [`ChainFault`]: the process must end.
-    pub fn run(&self, driver: ChainDriver) -> Result<(), ChainFault> {
+    pub fn run(self: &Arc<Self>, driver: ChainDriver) -> Result<(), ChainFault> {
         let chain = driver.chain;
         let queues = driver.queues.clone();
+        Ticker::join(self, &driver);
         *self.lock() = Some(driver);
         let clear_on_exit = ClearOnExit(self);
         let ended = self.work(&queues);
@@ -102,6 +106,12 @@ impl SharedChain {
             self.wake();
         }
         None
+    }
+
+    pub(super) fn tick(self: &Arc<Self>) {
+        if self.try_run_inline(Input::Tick).is_some() {
+            self.wake();
+        }
     }
 
     pub(super) fn wake_if_needed(&self) {

@@ -15,7 +15,7 @@
 //! | `store-call` | one call to that store | until it returns |
 //! | `snapshot-N` | the check of a fetched snapshot, or freeing the state that it replaces | until that is done |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
-//! | runtime workers | connections, admission, long polls, each chain's backfill and jobs on sealed pages | until the last reply is sent |
+//! | runtime workers | connections, ticks, admission, long polls, each chain's backfill and jobs on sealed pages | until the last reply is sent |
 //! | runtime's blocking threads | reads of the archive, writes of fetched blocks, sealed pages, HTTP pages | until the last reply is sent |
 //!
 //! Order of start: check everything, take the ports, open the data, restore the replicas, start
@@ -88,6 +88,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         follower: TopologyFollower::new(links, &checked),
         chains: HostedChains::default(),
         round: Arc::default(),
+        ticker: Arc::default(),
         log_jobs: log_sender,
         archive,
         refusals: Arc::default(),

@@ -16,6 +16,7 @@ use tributary_wire::witness::ReadPoint;
 use super::{Running, Stopped};
 use crate::chain::{
     ChainDriver, ChainHandle, ChainKey, EvidenceFile, Outputs, Published, Queues, Round, Snapshots,
+    Ticker,
 };
 use crate::error::StartError;
 use crate::history::archive::ArchiveJob;
@@ -47,6 +48,7 @@ pub struct ReplicaStarter {
     pub follower: TopologyFollower,
     pub chains: HostedChains,
     pub round: Arc<Round>,
+    pub ticker: Arc<Ticker>,
     pub log_jobs: Sender<LogJob>,
     pub archive: Sender<ArchiveJob>,
     pub refusals: Arc<Refusals>,
@@ -186,6 +188,7 @@ impl ReplicaStarter {
         let outputs = Outputs {
             log: Arc::clone(&self.storage.log),
             round: Arc::clone(&self.round),
+            ticker: Arc::clone(&self.ticker),
             log_jobs: self.log_jobs.clone(),
             archive: self.archive.clone(),
             completed,
