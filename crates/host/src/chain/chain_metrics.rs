@@ -175,8 +175,9 @@ impl ChainMetrics {
             gauge.set(as_f64(depth));
         }
         for channel in self.channels.values() {
-            let oldest = channel.sent_at.front().map_or(0.0, |(_, at)| at.elapsed().as_secs_f64());
-            channel.age.set(oldest);
+            if let Some((_, at)) = channel.sent_at.front() {
+                channel.age.set(at.elapsed().as_secs_f64());
+            }
         }
     }
 
@@ -205,9 +206,12 @@ impl Drop for ChannelMetrics {
 
 impl ChannelMetrics {
     fn new(labels: &[(&'static str, String); 2], acknowledged: u64) -> Self {
+        let age = gauge!("tributary_channel_age_seconds", labels);
+        // A stopped replica of this chain may have left NaN.
+        age.set(0.0);
         Self {
             settlement_latency: histogram!("tributary_settlement_latency_seconds", labels),
-            age: gauge!("tributary_channel_age_seconds", labels),
+            age,
             unacknowledged: gauge!("tributary_channel_unacknowledged", labels),
             last_sent: acknowledged,
             sent_at: VecDeque::new(),
@@ -215,6 +219,9 @@ impl ChannelMetrics {
     }
 
     fn moved(&mut self, sent: u64, acknowledged: u64, now: Instant) {
+        if sent <= self.last_sent && self.sent_at.is_empty() {
+            return;
+        }
         if sent > self.last_sent {
             self.last_sent = sent;
             self.sent_at.push_back((sent, now));
@@ -228,6 +235,9 @@ impl ChannelMetrics {
         {
             self.settlement_latency.record(now.duration_since(at));
             self.sent_at.pop_front();
+        }
+        if self.sent_at.is_empty() {
+            self.age.set(0.0);
         }
         self.unacknowledged.set(u64_as_f64(sent.saturating_sub(acknowledged)));
     }

@@ -22,12 +22,18 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const PAUSE_FACTOR: u32 = 1_000;
 /// A thread that was preempted during a report must not put the next one off for long.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// A chain that executes blocks all the time gets one report in this time.
+const BUSY_INTERVAL: Duration = Duration::from_millis(500);
+/// So many reports may come sooner than that.
+const BURST_REPORTS: u32 = 16;
 
 /// Makes a report whenever one is due.
 #[derive(Default)]
 pub(super) struct LedgerReporter {
     /// The height of the last report, when it was made, and the pause after it.
     last: Option<(BlockHeight, Instant, Duration)>,
+    /// When the next report would be due without bursts.
+    paced_until: Option<Instant>,
 }
 
 impl LedgerReporter {
@@ -77,8 +83,15 @@ impl LedgerReporter {
             limits: limits(ledger.capacity(wall_clock())),
         };
         let pause = began.elapsed().saturating_mul(PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
-        self.last = Some((height, began, pause));
+        self.last = Some((height, began, pause.max(self.pace(began))));
         Some(report)
+    }
+
+    /// Counts a report, and returns how long the next one must wait.
+    fn pace(&mut self, now: Instant) -> Duration {
+        let until = self.paced_until.map_or(now, |it| it.max(now)) + BUSY_INTERVAL;
+        self.paced_until = Some(until);
+        (until - now).saturating_sub(BUSY_INTERVAL * BURST_REPORTS)
     }
 }
 
