@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::Batch;
 use tributary_chain::EngineKind;
@@ -36,6 +36,7 @@ use tributary_wire::{Canonical, decode, encode, released};
 
 use self::batches::BatchRef;
 use crate::earlier_batches::EarlierBatches;
+use crate::leader::doubt_while_waiting;
 use crate::metric;
 use crate::sent_batches::SentBatches;
 use crate::trust::KnownTrust;
@@ -60,6 +61,7 @@ pub struct ChainClient {
     /// `None` while no leader is known.
     leader: watch::Sender<Option<u16>>,
     has_had_leader: AtomicBool,
+    pub(crate) leader_doubted: Notify,
     pub(crate) known_trust: KnownTrust,
     pub sent_batches: SentBatches,
     proved: proved::ProvedBatches,
@@ -89,6 +91,7 @@ impl ChainClient {
             replicas: watch::Sender::new(replicas),
             leader: watch::Sender::new(None),
             has_had_leader: AtomicBool::new(false),
+            leader_doubted: Notify::new(),
             sent_batches: SentBatches::default(),
             proved: proved::ProvedBatches::default(),
         }
@@ -326,6 +329,7 @@ impl ChainClient {
         let replaced = leader.wait_for(|known| known.is_some_and(|known| known != validator));
         let reply = tokio::select! {
             reply = timeout_at(limit, link.request(request.bytes())) => reply,
+            never = doubt_while_waiting(self) => match never {},
             _ = replaced => {
                 let reason = "another replica became leader".to_owned();
                 return Err(AttemptError::NoReply(reason));

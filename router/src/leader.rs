@@ -9,6 +9,8 @@
 //!   gone.
 //! - While the leader answers, the replicas are asked every [`CHECK_INTERVAL_MS`], otherwise every
 //!   [`SEARCH_INTERVAL_MS`].
+//! - The followers of a trusted leader are asked only every [`FOLLOWER_INTERVAL_MS`], and whenever a
+//!   request to it is slow. A leader that is cut off from them still says that it leads.
 //! - A leader that stops answering stays known until another replica says that it leads, its
 //!   connection is lost, or [`SILENCE_MS_MAX`] has passed.
 //! - All that holds while the leader is trusted. Otherwise the leader is the one that enough validators
@@ -17,13 +19,14 @@
 use std::convert::Infallible;
 use std::future::pending;
 use std::panic::resume_unwind;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 use tributary_decisions::reads::chain_trust::ChainTrust;
 use tributary_transport::PeerLink;
+use tributary_types::millis;
 use tributary_wire::query::{Answer, AnswerValue};
 
 use crate::chain_client::ChainClient;
@@ -33,6 +36,8 @@ use crate::{metric, trust};
 const SEARCH_INTERVAL_MS: u64 = 25;
 /// Pause between two status requests to a replica while the leader answers, in ms.
 const CHECK_INTERVAL_MS: u64 = 200;
+/// The same for the followers of a trusted leader.
+const FOLLOWER_INTERVAL_MS: u64 = 2_000;
 /// Age of the leader's last answer, in ms, from which the search for a new leader begins: one
 /// interval, and time for the answer.
 const CONTACT_AGE_MS_MAX: u64 = CHECK_INTERVAL_MS + 200;
@@ -79,11 +84,13 @@ struct StatusPoller {
 
 impl StatusPoller {
     async fn run(self) -> Infallible {
-        let mut leader_changes = self.chain.watch_leader();
         let mut silent_since = None;
         loop {
             let asked = Instant::now();
-            let answer = self.chain.status(self.validator).await;
+            let answer = tokio::select! {
+                answer = self.chain.status(self.validator) => answer,
+                never = doubt_while_waiting(&self.chain), if self.is_known_leader() => match never {},
+            };
             if let Some(Answer { value: AnswerValue::Status(status), .. }) = &answer {
                 self.chain
                     .report(|it| it.handle_status(self.validator, status.leader, status.term));
@@ -97,6 +104,7 @@ impl StatusPoller {
                 silent_since = None;
                 self.confirm_leader(term);
             } else if self.is_known_leader() {
+                self.chain.leader_doubted.notify_waiters();
                 let since = *silent_since.get_or_insert(asked);
                 let is_over = since.elapsed() >= Duration::from_millis(SILENCE_MS_MAX);
                 if is_over || !self.chain.is_connected(self.validator) {
@@ -105,13 +113,29 @@ impl StatusPoller {
             } else {
                 silent_since = None;
             }
-            if self.leader_answers() {
-                let leader_lost = leader_changes.wait_for(Option::is_none);
-                // In both cases it is time to ask again.
-                drop(timeout(Duration::from_millis(CHECK_INTERVAL_MS), leader_lost).await);
-            } else {
-                sleep(Duration::from_millis(SEARCH_INTERVAL_MS)).await;
+            self.pause().await;
+        }
+    }
+
+    /// Waits until it is time to ask again.
+    async fn pause(&self) {
+        let (mut leader, mut trust) = (self.chain.watch_leader(), self.chain.watch_trust());
+        let doubted = self.chain.leader_doubted.notified();
+        if !self.leader_answers() {
+            return sleep(Duration::from_millis(SEARCH_INTERVAL_MS)).await;
+        }
+        let check = next_poll(Duration::from_millis(CHECK_INTERVAL_MS));
+        if !self.is_known_leader() && self.chain.trust() == ChainTrust::Leader {
+            tokio::select! {
+                () = sleep_until(next_poll(Duration::from_millis(FOLLOWER_INTERVAL_MS))) => {}
+                () = doubted => {}
+                _ = leader.changed() => {}
+                _ = trust.changed() => {}
             }
+        }
+        tokio::select! {
+            () = sleep_until(check) => {}
+            _ = leader.wait_for(Option::is_none) => {}
         }
     }
 
@@ -132,6 +156,21 @@ impl StatusPoller {
         let age = self.last_contact.lock().unwrap_or_else(PoisonError::into_inner).at.elapsed();
         self.chain.leader().is_some() && age <= Duration::from_millis(CONTACT_AGE_MS_MAX)
     }
+}
+
+/// Runs beside a request to the leader. While that is slow, the followers are asked who leads.
+pub(crate) async fn doubt_while_waiting(chain: &ChainClient) -> Infallible {
+    loop {
+        sleep(Duration::from_millis(CHECK_INTERVAL_MS)).await;
+        chain.leader_doubted.notify_waiters();
+    }
+}
+
+/// The next multiple of `interval`. The polls of all chains share these times, and so their wake-ups.
+pub(crate) fn next_poll(interval: Duration) -> Instant {
+    static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let next_ms = (millis(FIRST.elapsed()) + 1).next_multiple_of(millis(interval));
+    *FIRST + Duration::from_millis(next_ms)
 }
 
 pub(crate) fn set_leader(chain: &ChainClient, leader: Option<u16>) {
@@ -158,6 +197,21 @@ fn leader_term(answer: &Answer) -> Option<u64> {
 mod tests {
     use super::*;
     use tributary_types::ChainId;
+
+    #[tokio::test]
+    async fn a_slow_request_ends_the_pause_of_a_followers_poller() {
+        let chain = Arc::new(ChainClient::new(ChainId::new(1), Default::default()));
+        chain.set_leader(Some(0));
+        let interval = Duration::from_millis(FOLLOWER_INTERVAL_MS);
+        sleep_until(next_poll(interval)).await;
+        let regular = next_poll(interval);
+        let last_contact = Arc::new(Mutex::new(LeaderContact { term: 0, at: Instant::now() }));
+        let follower = StatusPoller { chain, validator: 1, last_contact };
+        tokio::select! {
+            () = follower.pause() => assert!(Instant::now() < regular),
+            never = doubt_while_waiting(&follower.chain) => match never {},
+        }
+    }
 
     #[test]
     fn a_deposed_leader_does_not_replace_its_successor() {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_decisions::reads::chain_trust::{ChainTrust, Reports};
 use tributary_transport::witnesses::committee_of;
@@ -100,6 +100,7 @@ pub(crate) async fn follow(chain: Arc<ChainClient>, validator: u16) -> Infallibl
             ChainTrust::Leader | ChainTrust::Proofs(_) => CHECK_INTERVAL,
         };
         // In both cases it is time to ask again.
-        drop(timeout(interval, changes.wait_for(|it| *it == ChainTrust::Unknown)).await);
+        let next = leader::next_poll(interval);
+        drop(timeout_at(next, changes.wait_for(|it| *it == ChainTrust::Unknown)).await);
     }
 }
