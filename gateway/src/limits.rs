@@ -45,6 +45,9 @@ pub const HTTP2_CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 /// The pause between two reads of all chains. The second is for programs that have no events.
 pub const CHAIN_READ_INTERVAL: Duration = Duration::from_millis(250);
 pub const OLD_CHAIN_READ_INTERVAL: Duration = Duration::from_secs(5);
+/// With many chains, the first pause grows to this much for each, up to the maximum.
+pub const CHAIN_READ_INTERVAL_EACH: Duration = Duration::from_millis(35);
+pub const CHAIN_READ_INTERVAL_MAX: Duration = Duration::from_secs(1);
 /// The pause between two reads of cover and headroom, for their metrics. Programs that know no
 /// clearing log each read, so the second is for them.
 pub const CLEARING_READ_INTERVAL: Duration = Duration::from_secs(3);

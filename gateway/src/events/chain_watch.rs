@@ -7,7 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use futures_util::future::join_all;
 use tributary_client::{AskError, ChainId, Client, EventCursor};
 
-use crate::limits::{CHAIN_ANSWER_TIME_MAX, CHAIN_READ_INTERVAL, OLD_CHAIN_READ_INTERVAL};
+use crate::limits::{
+    CHAIN_ANSWER_TIME_MAX, CHAIN_READ_INTERVAL, CHAIN_READ_INTERVAL_EACH, CHAIN_READ_INTERVAL_MAX,
+    OLD_CHAIN_READ_INTERVAL,
+};
 
 #[derive(Default)]
 pub struct ChainWatch(Mutex<BTreeMap<ChainId, Seen>>);
@@ -24,7 +27,13 @@ impl ChainWatch {
     pub async fn run(&self, client: &Client) -> Infallible {
         loop {
             let has_events = self.read_all(client).await;
-            let pause = if has_events { CHAIN_READ_INTERVAL } else { OLD_CHAIN_READ_INTERVAL };
+            let chains = u32::try_from(client.chain_ids().len()).unwrap_or(u32::MAX);
+            let pause = if has_events {
+                (CHAIN_READ_INTERVAL_EACH * chains)
+                    .clamp(CHAIN_READ_INTERVAL, CHAIN_READ_INTERVAL_MAX)
+            } else {
+                OLD_CHAIN_READ_INTERVAL
+            };
             tokio::time::sleep(pause).await;
         }
     }
