@@ -139,7 +139,10 @@ fn put_blocks(
         })
         .collect();
     store.put_blocks(&stored)?;
-    for (reader, block) in gathered.drain(..) {
+    for ((reader, block), stored) in gathered.drain(..).zip(stored) {
+        if stored.body.len() < LARGE_BLOCK_BYTES_MIN {
+            reader.keep_recent(stored);
+        }
         let height = block.header.height;
         reader.block_is_stored(height);
         let times = IdTimes::of_executed(&block).map_err(|error| StorageFault::Corrupt {

@@ -16,12 +16,16 @@ use crate::history::archive::cache::BlockCache;
 use crate::history::archive::id_times::{IdTimes, KnownTimes};
 use crate::history::archive::verify;
 
+/// Bounds the stored blocks of one chain that stay in memory.
+const RECENT_BYTES_MAX: usize = 4 << 20;
+
 /// Shared by all readers of one chain. A block enters [`Waiting`] when it is executed and leaves it
 /// when the archive has stored it. The archive's queue bounds how many wait.
 pub struct BlockReader {
     chain: ChainId,
     store: Arc<dyn BlockStore>,
     waiting: Mutex<Waiting>,
+    recent: Mutex<Recent>,
     cache: Mutex<BlockCache>,
     id_times: Mutex<KnownTimes>,
     decoded: AtomicU64,
@@ -35,6 +39,13 @@ struct Waiting {
     outcomes: u64,
 }
 
+/// Blocks that were just stored. Marks and the index are about to read them.
+#[derive(Default)]
+struct Recent {
+    blocks: BTreeMap<BlockHeight, StoredBlock>,
+    bytes: usize,
+}
+
 impl std::fmt::Debug for BlockReader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "BlockReader(chain {})", self.chain)
@@ -45,8 +56,8 @@ impl BlockReader {
     #[must_use]
     pub fn new(chain: ChainId, store: Arc<dyn BlockStore>, cached_payments_max: usize) -> Self {
         let cache = Mutex::new(BlockCache::new(cached_payments_max));
-        let (waiting, id_times, decoded) = Default::default();
-        Self { chain, store, waiting, cache, id_times, decoded }
+        let (waiting, recent, id_times, decoded) = Default::default();
+        Self { chain, store, waiting, recent, cache, id_times, decoded }
     }
 
     #[must_use]
@@ -73,6 +84,24 @@ impl BlockReader {
 
     pub fn block_is_stored(&self, height: BlockHeight) {
         self.waiting().blocks.remove(&height);
+    }
+
+    /// Serves a stored block from memory until [`BlockReader::release_recent`], if it fits.
+    pub(super) fn keep_recent(&self, mut block: StoredBlock) {
+        let mut recent = lock(&self.recent);
+        let bytes = size_of::<StoredBlock>() + block.body.len() + block.outcomes.len();
+        if recent.bytes + bytes <= RECENT_BYTES_MAX {
+            // The body can be a slice of a much larger buffer, which it would keep alive.
+            block.body = block.body.to_vec().into();
+            recent.bytes += bytes;
+            recent.blocks.insert(block.header.height, block);
+        }
+    }
+
+    pub(super) fn release_recent(&self) {
+        // Freed outside the lock, because the calling thread has a low priority.
+        let released = std::mem::take(&mut *lock(&self.recent));
+        drop(released);
     }
 
     pub fn certificate_is_stored(&self, height: BlockHeight) {
@@ -135,6 +164,9 @@ impl BlockReader {
     /// blocks once. A block that is damaged except for its header counts as missing, so it is
     /// fetched again.
     pub fn stored(&self, height: BlockHeight) -> Result<Option<StoredBlock>, StorageFault> {
+        if let Some(block) = lock(&self.recent).blocks.get(&height) {
+            return Ok(Some(block.clone()));
+        }
         let waiting = self.waiting().blocks.get(&height).cloned();
         match waiting {
             Some(block) => Ok(Some(StoredBlock {
@@ -225,4 +257,26 @@ impl BlockReader {
 /// it.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::archive::block::samples::{replica_with, stored_block_of};
+
+    #[test]
+    fn recent_blocks_need_no_store_and_are_bounded() {
+        let reader = replica_with(&[]);
+        let keep = |height| {
+            let body = vec![0_u8; RECENT_BYTES_MAX / 2].into();
+            reader.keep_recent(StoredBlock { body, ..stored_block_of(height, 1, vec![], vec![]) });
+        };
+        let kept = || [1, 2].map(|it| reader.stored(BlockHeight::new(it)).unwrap().is_some());
+        keep(1);
+        keep(2);
+        assert_eq!(kept(), [true, false]);
+        reader.release_recent();
+        keep(2);
+        assert_eq!(kept(), [false, true]);
+    }
 }

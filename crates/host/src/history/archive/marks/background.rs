@@ -128,6 +128,7 @@ impl MarkedChain {
                 }
             }
         }
+        self.reader.release_recent();
         measure::unmarked_blocks(chain, last.get().saturating_sub(self.marked));
         self.retry_at.is_none() && self.marked < last.get()
     }
