@@ -30,7 +30,7 @@ pub mod voids;
 
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender};
 use tributary_chain::{Certificate, Header};
@@ -43,8 +43,8 @@ use crate::history::archive::checkpoints::CheckpointJob;
 use crate::history::archive::id_times::IdTimes;
 use crate::node::measure;
 
-/// Most blocks stored in one write.
-const BLOCKS_PER_WRITE_MAX: usize = 64;
+/// Most jobs taken from the queue at a time. Their blocks are stored in one write.
+const JOBS_PER_ROUND_MAX: usize = 64;
 /// A write costs much the same for one small block as for many. So after blocks with fewer bytes
 /// than this, the thread pauses and lets the next ones gather.
 const LARGE_BLOCK_BYTES_MIN: usize = 64 << 10;
@@ -52,6 +52,12 @@ const LARGE_BLOCK_BYTES_MIN: usize = 64 << 10;
 /// during a pause, whatever its size.
 const PAUSE_PER_PLACE: Duration = Duration::from_micros(40);
 const PAUSE_MAX: Duration = Duration::from_millis(20);
+/// A queue fills slowly if it has more than this many places for each job that came during a pause.
+const SLOW_PLACES_PER_JOB: usize = 16;
+/// Such a queue gets this many further pauses.
+const SLOW_PAUSES: u32 = 2;
+/// Large blocks should leave memory soon, so pauses stay short for this long after one.
+const SHORT_PAUSES_TIME: Duration = Duration::from_secs(1);
 
 /// A job for the archive's thread.
 #[derive(Debug)]
@@ -83,36 +89,40 @@ pub fn run(
 ) -> Result<(), StorageFault> {
     let metrics = measure::ArchiveMetrics::new();
     let pause = pause_for(jobs.capacity());
+    let slow_jobs = 1..jobs.capacity().unwrap_or(usize::MAX) / SLOW_PLACES_PER_JOB;
+    let mut last_large = Instant::now();
     while let Ok(first) = jobs.recv() {
-        let (mut gathered, mut are_small) = (vec![], true);
-        let mut next = Some(first);
-        while let Some(job) = next.take() {
+        let (mut gathered, mut certificates, mut checkpoint) = (vec![], vec![], None);
+        for job in std::iter::once(first).chain(jobs.try_iter()).take(JOBS_PER_ROUND_MAX) {
             match job {
-                ArchiveJob::Block { reader, block } => {
-                    are_small &= block.body.len() < LARGE_BLOCK_BYTES_MIN;
-                    gathered.push((reader, block));
-                }
+                ArchiveJob::Block { reader, block } => gathered.push((reader, block)),
                 ArchiveJob::Certificate { reader, header, certificate } => {
-                    put_blocks(blocks, &mut gathered)?;
-                    blocks.put_certificate(&header, &certificate)?;
-                    reader.certificate_is_stored(header.height);
+                    certificates.push((reader, header, certificate));
                 }
                 ArchiveJob::Checkpoint(job) => {
-                    put_blocks(blocks, &mut gathered)?;
-                    if checkpoints.send(job).is_err() {
-                        return Ok(());
-                    }
+                    checkpoint = Some(job);
+                    break;
                 }
             }
-            if gathered.len() < BLOCKS_PER_WRITE_MAX {
-                next = jobs.try_recv().ok();
-            }
         }
-        put_blocks(blocks, &mut gathered)?;
+        let are_small = gathered.iter().all(|(_, it)| it.body.len() < LARGE_BLOCK_BYTES_MIN);
+        put_blocks(blocks, gathered)?;
+        for (reader, header, certificate) in certificates {
+            blocks.put_certificate(&header, &certificate)?;
+            reader.certificate_is_stored(header.height);
+        }
+        if checkpoint.is_some_and(|job| checkpoints.send(job).is_err()) {
+            return Ok(());
+        }
         metrics.depth(jobs.len());
-        if are_small && jobs.is_empty() {
+        if !are_small {
+            last_large = Instant::now();
+        } else if jobs.is_empty() {
             // Not a wait on the queue: each job would wake the thread.
             thread::sleep(pause);
+            if slow_jobs.contains(&jobs.len()) && last_large.elapsed() >= SHORT_PAUSES_TIME {
+                thread::sleep(pause * SLOW_PAUSES);
+            }
         }
     }
     Ok(())
@@ -125,7 +135,7 @@ fn pause_for(queue_places: Option<usize>) -> Duration {
 
 fn put_blocks(
     store: &dyn BlockStore,
-    gathered: &mut Vec<(Arc<BlockReader>, Arc<ExecutedBlock>)>,
+    gathered: Vec<(Arc<BlockReader>, Arc<ExecutedBlock>)>,
 ) -> Result<(), StorageFault> {
     if gathered.is_empty() {
         return Ok(());
@@ -139,7 +149,7 @@ fn put_blocks(
         })
         .collect();
     store.put_blocks(&stored)?;
-    for ((reader, block), stored) in gathered.drain(..).zip(stored) {
+    for ((reader, block), stored) in gathered.into_iter().zip(stored) {
         if stored.body.len() < LARGE_BLOCK_BYTES_MIN {
             reader.keep_recent(stored);
         }
