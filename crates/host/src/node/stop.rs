@@ -1,10 +1,13 @@
 //! How the process tells its threads to end.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// Stops are rare, so each one wakes all paused threads of the process.
+static CHANGED: Condvar = Condvar::new();
+/// Keeps a stop from falling between a thread's check and its wait.
+static CHANGING: Mutex<()> = Mutex::new(());
 
 /// What the threads are to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,21 +44,40 @@ impl Stop {
     /// Sleeps for this time, or until the node stops. Returns whether it still runs.
     #[must_use]
     pub fn pause(&self, time: Duration) -> bool {
-        let end = Instant::now() + time;
-        while self.state() == StopState::Running {
-            let Some(left) = end.checked_duration_since(Instant::now()) else { return true };
-            std::thread::sleep(left.min(CHECK_INTERVAL));
-        }
-        false
+        let is_running = || self.state() == StopState::Running;
+        let guard = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        drop(CHANGED.wait_timeout_while(guard, time, |()| is_running()));
+        is_running()
     }
 
     /// Begins an orderly stop.
     pub fn stop(&self) {
-        self.0.fetch_max(1, Ordering::Relaxed);
+        self.advance(1);
     }
 
     /// Ends everything at once.
     pub fn kill(&self) {
-        self.0.fetch_max(2, Ordering::Relaxed);
+        self.advance(2);
+    }
+
+    fn advance(&self, state: u8) {
+        self.0.fetch_max(state, Ordering::Relaxed);
+        let _guard = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        CHANGED.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stop_of_a_node_ends_the_pause_of_its_replica() {
+        let node = Arc::new(Stop::default());
+        let replica = Stop::within(&node);
+        let paused = std::thread::spawn(move || replica.pause(Duration::MAX));
+        assert!(node.pause(Duration::from_millis(10)));
+        node.stop();
+        assert!(!paused.join().unwrap());
     }
 }
