@@ -164,6 +164,9 @@ impl Queries {
         let (as_of, blocks) = (newest(chain, query).await?, chain.reader.clone());
         let limit = limit.min(PAGE_ENTRIES_MAX) as usize;
         let (last, window) = (as_of.height, self.window);
+        if let Some(page) = events::page_at_end(from, last) {
+            return Ok((as_of, AnswerValue::Events(page)));
+        }
         let page = self.archive.run(chain, move |wanted| {
             events::page(&blocks, reader, from, last, limit, window, &|| wanted.is_wanted())
         });

@@ -31,7 +31,6 @@ pub fn page(
     window: IdWindow,
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<Events, ReadError> {
-    let start_of = |height| Position::new(height, 0).expect("no chain has 2^40 blocks");
     let first = match from {
         EventsFrom::Position(position) => position.max(start_of(BlockHeight::new(1))),
         EventsFrom::Time(time) => {
@@ -68,6 +67,18 @@ pub fn page(
         page.next = start_of(block.header.height.next());
     }
     Ok(page)
+}
+
+/// The empty page, if `from` is just after block `last`. It needs no read of the archive.
+#[must_use]
+pub fn page_at_end(from: EventsFrom, last: BlockHeight) -> Option<Events> {
+    let next = start_of(last.next());
+    let is_at_end = from == EventsFrom::Now || from == EventsFrom::Position(next);
+    is_at_end.then(|| Events { entries: Vec::new(), next, more_from: None })
+}
+
+fn start_of(height: BlockHeight) -> Position {
+    Position::new(height, 0).expect("no chain has 2^40 blocks")
 }
 
 fn events(
