@@ -59,24 +59,54 @@ impl Client {
         after: &EventCursor,
         count: usize,
     ) -> Result<EventPage, AskError> {
-        let count = count.clamp(1, PAGE_ENTRIES_MAX as usize);
         self.following(|client| async move {
             let chains = filter.chain.map_or_else(|| client.chain_ids(), |chain| vec![chain]);
-            let limit = count.min((2 * count).div_ceil(chains.len()));
             let (client, chains) = (&client, &chains);
-            let read = |epochs: Arc<Epochs>| async move {
-                after.check(&epochs)?;
-                let mut parts = Vec::new();
-                for &chain in chains {
-                    let from = EventsFrom::Position(after.of(chain).at);
-                    let part = client.events_of(chain, filter.account, from, limit).await?;
-                    parts.push((chain, up_to_next_cut(part, chain, after.of(chain), &epochs)));
-                }
-                Ok(merged(parts, after, count, epochs))
+            let read = |epochs: Arc<Epochs>| {
+                client.event_page(chains, filter.account, after, count, epochs)
             };
             client.within_epochs(chains[0], read).await
         })
         .await
+    }
+
+    /// Like [`Client::events`] for one chain. The result is valid only if [`Client::epochs`] still
+    /// returns `epochs` afterwards, so one such check can cover many pages.
+    ///
+    /// # Errors
+    /// Like [`Client::events`].
+    #[doc(hidden)]
+    pub async fn events_assuming(
+        &self,
+        epochs: &Arc<Epochs>,
+        chain: ChainId,
+        after: &EventCursor,
+        count: usize,
+    ) -> Result<EventPage, AskError> {
+        self.following(|client| async move {
+            client.event_page(&[chain], None, after, count, Arc::clone(epochs)).await
+        })
+        .await
+    }
+
+    async fn event_page(
+        &self,
+        chains: &[ChainId],
+        account: Option<AccountId>,
+        after: &EventCursor,
+        count: usize,
+        epochs: Arc<Epochs>,
+    ) -> Result<EventPage, AskError> {
+        let count = count.clamp(1, PAGE_ENTRIES_MAX as usize);
+        let limit = count.min((2 * count).div_ceil(chains.len()));
+        after.check(&epochs)?;
+        let mut parts = Vec::new();
+        for &chain in chains {
+            let from = EventsFrom::Position(after.of(chain).at);
+            let part = self.events_of(chain, account, from, limit).await?;
+            parts.push((chain, up_to_next_cut(part, chain, after.of(chain), &epochs)));
+        }
+        Ok(merged(parts, after, count, epochs))
     }
 
     /// The cursor before the first event of this block time, or with `None` after the newest.

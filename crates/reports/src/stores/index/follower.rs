@@ -139,7 +139,7 @@ impl Follower {
                 let since = progress.coverage.since;
                 Ok(database.reset_index(progress, since).await.map(|()| None)?)
             }
-            Ok(_) => Ok(Some(Task::Follow(Reader::new(cursor)))),
+            Ok(page) => Ok(Some(Task::Follow(Reader::new(cursor, page.epochs)))),
         }
     }
 

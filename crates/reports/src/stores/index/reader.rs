@@ -5,11 +5,12 @@
 //! without that chain, whose events neither decide nor change those of the others.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
-use tributary_client::{AskError, ChainId, Client, EventCursor, EventFilter, HistoryEntry, TimeMs};
+use tributary_client::{AskError, ChainId, Client, Epochs, EventCursor, HistoryEntry, TimeMs};
 use tributary_database::index::APPEND_EVENTS_MAX;
 
 /// The most that a node sends.
@@ -23,6 +24,8 @@ pub(super) struct Reader {
     /// After the events that were returned.
     pub(super) cursor: EventCursor,
     chains: BTreeMap<ChainId, ReadAhead>,
+    /// The restores under which `chains` was read.
+    epochs: Arc<Epochs>,
     hf_silent_since: Option<Instant>,
 }
 
@@ -40,8 +43,8 @@ struct ReadAhead {
 }
 
 impl Reader {
-    pub(super) const fn new(cursor: EventCursor) -> Self {
-        Self { cursor, chains: BTreeMap::new(), hf_silent_since: None }
+    pub(super) const fn new(cursor: EventCursor, epochs: Arc<Epochs>) -> Self {
+        Self { cursor, chains: BTreeMap::new(), epochs, hf_silent_since: None }
     }
 
     /// With `may_skip_hf`, a silent HF chain is an error only after the client's deadline.
@@ -56,15 +59,26 @@ impl Reader {
             self.chains.entry(*chain).or_default();
         }
         for (chain, ahead) in &mut self.chains {
-            let (chain, start) = (*chain, self.cursor.only(*chain));
+            let (chain, start, epochs) = (*chain, self.cursor.only(*chain), &self.epochs);
             reads.push(async move {
                 tokio::select! {
-                    filled = ahead.fill(client, chain, start) => filled.map(|()| None),
+                    filled = ahead.fill(client, epochs, chain, start) => filled.map(|()| None),
                     error = silence(client, chain), if may_skip_hf && chain == hf_chain => Ok(Some(error)),
                 }
             });
         }
-        let hf_error = try_join_all(reads).await?.into_iter().flatten().next();
+        let filled = match try_join_all(reads).await {
+            Err(error @ (AskError::Unreachable { .. } | AskError::Moved(_))) => return Err(error),
+            filled => filled,
+        };
+        // A restore covers all chains, so one of them can tell. It can also be the cause of a refusal.
+        let asked = chains.iter().copied().find(|it| *it != hf_chain).unwrap_or(hf_chain);
+        let epochs = client.epochs(asked).await?;
+        if epochs != self.epochs {
+            *self = Self::new(self.cursor.clone(), epochs);
+            return Ok(Events { entries: Vec::new(), more_from: Some(TimeMs::default()) });
+        }
+        let hf_error = filled?.into_iter().flatten().next();
         if client.chain_ids() != chains {
             // An added chain can have earlier events.
             return Ok(Events { entries: Vec::new(), more_from: Some(TimeMs::default()) });
@@ -121,14 +135,14 @@ impl ReadAhead {
     async fn fill(
         &mut self,
         client: &Client,
+        epochs: &Arc<Epochs>,
         chain: ChainId,
         start: EventCursor,
     ) -> Result<(), AskError> {
-        let filter = EventFilter { account: None, chain: Some(chain) };
         self.has_more = true;
         while self.has_more && self.pages.len() < PAGES_MAX {
             let after = self.pages.back().map_or(&start, |(_, next)| next);
-            let page = Box::pin(client.events(filter, after, PAGE_EVENTS)).await?;
+            let page = Box::pin(client.events_assuming(epochs, chain, after, PAGE_EVENTS)).await?;
             self.has_more = page.has_more;
             match self.pages.back_mut() {
                 Some((_, next)) if page.entries.is_empty() && !page.has_more => *next = page.next,
