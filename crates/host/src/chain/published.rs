@@ -37,6 +37,8 @@ pub struct Published {
     waiting_inputs: AtomicUsize,
     departed: Mutex<Vec<Departure>>,
     epochs: Mutex<Option<Arc<Epochs>>>,
+    /// Only one task may wait for it.
+    pub epochs_changed: tokio::sync::Notify,
     /// The HF chain's epochs, for an added chain whose own state cannot tell yet.
     pub epochs_of_hf_chain: OnceLock<Epochs>,
     /// The last reason why the awaited epoch has not begun.
@@ -159,6 +161,7 @@ impl Published {
         let is_new = known.as_deref().map(stage) != Some(stage(now));
         if is_new {
             *known = Some(Arc::new(now.clone()));
+            self.epochs_changed.notify_one();
         }
         is_new
     }

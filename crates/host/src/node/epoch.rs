@@ -53,8 +53,13 @@ impl EpochStarter {
                 if epochs.is_some() {
                     return Ok(());
                 }
-                self.ask_for_added_chain().await;
-                sleep(LOOK_INTERVAL).await;
+                let is_added = self.cluster.genesis.added_chain(self.chain.chain).is_some();
+                if is_added && self.chain.published.epochs_of_hf_chain.get().is_none() {
+                    self.ask_for_added_chain().await;
+                    sleep(LOOK_INTERVAL).await;
+                } else {
+                    self.chain.published.epochs_changed.notified().await;
+                }
                 continue;
             };
             let is_bft = self.chain.published.engine().bft.is_some();
@@ -71,10 +76,7 @@ impl EpochStarter {
     /// The leader of an added chain takes no delivery before it has this answer.
     async fn ask_for_added_chain(&self) {
         let (genesis, known) = (&self.cluster.genesis, &self.chain.published.epochs_of_hf_chain);
-        if genesis.added_chain(self.chain.chain).is_none()
-            || known.get().is_some()
-            || self.chain.check_leads().is_err()
-        {
+        if self.chain.check_leads().is_err() {
             return;
         }
         let topology = Arc::clone(&self.topology.borrow());
