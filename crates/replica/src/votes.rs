@@ -319,7 +319,8 @@ impl Votes {
         };
         let votes = signers_of(own);
         if votes.len() >= quorum {
-            return self.certify(header, Certificate::new(votes));
+            // Every receiver would have to verify further votes too.
+            return self.certify(header, Certificate::new(votes[..quorum].to_vec()));
         }
         for (other, _) in height.votes.values().filter(|(signed, _)| *signed != own) {
             let votes = signers_of(*other);
