@@ -13,7 +13,7 @@ use crate::peer::{
     PeerMessage, ShutdownNotice,
 };
 use crate::replica::Replica;
-use crate::signing::IDLE_MS;
+use crate::signing::{IDLE_MS, SIGNED_SPAN_MS};
 use crate::votes::{Counted, Tallied};
 
 /// Milliseconds between the clock notices that a replica sends.
@@ -102,6 +102,11 @@ impl Replica {
 
     /// Signs the last header if no block has followed it for [`IDLE_MS`].
     pub(crate) fn sign_if_idle(&mut self, now: Now) {
+        // The certificate of the next statement is likely to cover the header.
+        let span_end_ms = self.certified_at_ms.saturating_add(SIGNED_SPAN_MS + IDLE_MS);
+        if self.votes.schedule.is_in_message_span() && now.monotonic_ms < span_end_ms {
+            return;
+        }
         if now.monotonic_ms >= self.executed_at_ms.saturating_add(IDLE_MS) {
             self.handle_certificate_wanted();
         }

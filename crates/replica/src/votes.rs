@@ -20,7 +20,7 @@ use tributary_types::{BlockHeight, Hash, Signature, SigningKey};
 
 use crate::effect::Fatality;
 use crate::peer::{CertifiedHeader, HeaderVote};
-use crate::signing::is_due;
+use crate::signing::Schedule;
 
 /// Votes are kept for this many heights before the last executed one.
 pub(crate) const HEIGHTS_KEPT: u64 = 1_024;
@@ -71,6 +71,7 @@ pub(crate) struct Votes {
     validator: u16,
     /// `None` for an [external key](crate::external_key).
     key: Option<SigningKey>,
+    pub schedule: Schedule,
     heights: BTreeMap<BlockHeight, HeightVotes>,
     executed: BlockHeight,
     last_certified: Option<(Header, Certificate)>,
@@ -91,6 +92,7 @@ impl Votes {
             validators,
             validator,
             key,
+            schedule: Schedule::default(),
             heights: BTreeMap::new(),
             executed,
             last_certified,
@@ -123,7 +125,8 @@ impl Votes {
         let certified = certified.filter(|(certified, _)| header.height <= certified.height);
         let known_certificate =
             certified.filter(|(certified, _)| certified.height == header.height);
-        let is_due = self.executed_before(header.height).is_none_or(|last| is_due(last, header));
+        let parent = self.executed_before(header.height).cloned();
+        let is_due = parent.is_none_or(|parent| self.schedule.advance(&parent, header));
         let height = HeightVotes {
             executed: Some((header.clone(), hash)),
             certified: certified.is_some(),

@@ -152,6 +152,19 @@ fn a_header_is_due_in_every_time_span_and_at_every_multiple_of_the_height_interv
     assert!(votes.executed(&last, hash(&last)).vote.is_some(), "its channels changed");
 }
 
+#[test]
+fn a_message_begins_a_new_span() {
+    let (mut votes, mut signed) = (votes(3), Vec::new());
+    for height in 1..=20_u8 {
+        // Four blocks in a span, and messages at the heights 2, 6 and 10.
+        let messages = (height.min(10) + 2) / 4;
+        let time = TimeMs::new(u64::from(height) * SIGNED_SPAN_MS / 4);
+        let header = Header { time, ..header(u64::from(height), messages) };
+        signed.extend(votes.executed(&header, hash(&header)).vote.map(|own| own.height.get()));
+    }
+    assert_eq!(signed, [1, 2, 6, 10, 14, 16, 20]);
+}
+
 /// Found by the seeds 685 and 7002088 of `sim-fast --long`, where the chain made no more blocks.
 /// One of three validators was dead or had first voted for another header. Another one had
 /// restarted or had reached this height by a snapshot.
