@@ -11,8 +11,8 @@ use tributary_types::codec::{
     Decode, DecodeError, Encode, Reader, decode_list, encode_count, encode_list,
 };
 use tributary_types::{
-    ChainId, Domain, Hash, InstitutionId, PaymentRecord, PublicKey, Signature, SigningKey,
-    canonical,
+    ChainId, Domain, Hash, InstitutionId, PaymentRecord, PublicKey, Signature, SignatureCheck,
+    SigningKey, canonical,
 };
 
 use crate::operation::Operation;
@@ -107,7 +107,14 @@ impl Batch {
     /// Whether the signature is that of [`Batch::key`].
     #[must_use]
     pub fn is_signed(&self, cluster: &Hash) -> bool {
-        self.key.verifies(&self.signing_hash(cluster), &self.signature)
+        self.signature_check(cluster).holds()
+    }
+
+    /// The check behind [`Batch::is_signed`], for callers that join checks or cache keys.
+    #[must_use]
+    pub fn signature_check(&self, cluster: &Hash) -> SignatureCheck {
+        let message = self.signing_hash(cluster);
+        SignatureCheck { key: self.key, message, signature: self.signature }
     }
 
     /// The owner's signature over payment `index`, if the batch contains one.

@@ -160,7 +160,11 @@ impl Vote {
         self.verify_with(set, header_hash, &SignatureCheck::holds)
     }
 
-    fn verify_with(
+    /// As [`Vote::verify`]. See [`Certificate::verify_with`] for `holds`.
+    ///
+    /// # Errors
+    /// Those of [`Vote::verify`].
+    pub fn verify_with(
         &self,
         set: &ValidatorSet,
         header_hash: &Hash,

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, CertificateError, Header};
 use tributary_ledger::Validators;
+use tributary_types::verify::RecentKeys;
 use tributary_types::{BlockHeight, Hash, Signature, SigningKey};
 
 use crate::effect::Fatality;
@@ -68,6 +69,8 @@ struct HeightVotes {
 #[derive(Debug)]
 pub(crate) struct Votes {
     validators: Validators,
+    /// The public keys of the peers.
+    keys: RecentKeys,
     validator: u16,
     /// `None` for an [external key](crate::external_key).
     key: Option<SigningKey>,
@@ -90,6 +93,7 @@ impl Votes {
     ) -> Self {
         Self {
             validators,
+            keys: RecentKeys::default(),
             validator,
             key,
             schedule: Schedule::default(),
@@ -189,7 +193,7 @@ impl Votes {
             return Ok(Counted::nothing());
         }
         let Some(vote) = self.by_index(message.vote) else { return Ok(Counted::nothing()) };
-        vote.verify(&self.validators.set, &message.header_hash)?;
+        vote.verify_with(&self.validators.set, &message.header_hash, &|it| self.keys.holds(it))?;
         let found = self.heights.entry(message.height).or_default();
         found.votes.insert(message.vote.validator, (message.header_hash, message.vote));
         Ok(self.sign(message.height))

@@ -17,6 +17,10 @@ use crate::hash::{Domain, Hash, HexError, parse_hex};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PublicKey([u8; 32]);
 
+/// A public key as a point of the curve.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct DecompressedKey(zebra::VerificationKey);
+
 /// An Ed25519 signature, as 64 bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Signature([u8; 64]);
@@ -103,15 +107,17 @@ impl PublicKey {
     /// Whether `signature` is a valid signature of `message` by this key (ZIP-215).
     #[must_use]
     pub fn verifies(&self, message: &Hash, signature: &Signature) -> bool {
-        zebra::VerificationKey::try_from(self.0).is_ok_and(|key| {
-            key.verify(&zebra::Signature::from_bytes(&signature.0), message.as_bytes()).is_ok()
-        })
+        self.decompress().is_some_and(|key| key.verifies(message, signature))
+    }
+
+    pub(crate) fn decompress(&self) -> Option<DecompressedKey> {
+        zebra::VerificationKey::try_from(self.0).ok().map(DecompressedKey)
     }
 
     /// Whether it is a point of the curve. No signature verifies under other bytes.
     #[must_use]
     pub fn is_point(&self) -> bool {
-        zebra::VerificationKey::try_from(self.0).is_ok()
+        self.decompress().is_some()
     }
 
     /// Whether anybody can sign for this key without a secret. This is so for the points of small
@@ -124,6 +130,12 @@ impl PublicKey {
         let mut forged = [0; 64];
         forged[0] = 1;
         self.verifies(&Hash::ZERO, &Signature(forged))
+    }
+}
+
+impl DecompressedKey {
+    pub(crate) fn verifies(&self, message: &Hash, signature: &Signature) -> bool {
+        self.0.verify(&zebra::Signature::from_bytes(&signature.0), message.as_bytes()).is_ok()
     }
 }
 

@@ -14,7 +14,7 @@
 //! 2^-128. All replicas get the same answers for the same batch. The order of the coefficients does
 //! not matter.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
 use std::sync::{Mutex, PoisonError};
 
@@ -23,7 +23,7 @@ use ed25519_zebra as zebra;
 use rand_core::{TryCryptoRng, TryRng};
 
 use crate::hash::Hash;
-use crate::key::{PublicKey, Signature};
+use crate::key::{DecompressedKey, PublicKey, Signature};
 
 /// The BLAKE3 context of the coefficients (BLAKE3 specification, section 2.3).
 const CONTEXT: &str = "tributary 2026 batch verification coefficients v1";
@@ -33,9 +33,11 @@ pub const JOINED_SIGNATURES_MAX: usize = 1_024;
 /// those fails, its signatures are verified one by one.
 const RETRY_SIGNATURES_MAX: usize = 128;
 /// Fewest signatures for which a combined equation is cheaper than single ones.
-const JOINED_SIGNATURES_MIN: usize = 3;
+pub const JOINED_SIGNATURES_MIN: usize = 3;
 /// Searching this many signatures costs far less than verifying one.
 const RECENT_SIGNATURES_MAX: usize = 128;
+/// Enough for the validators of all chains of a large cluster.
+const RECENT_KEYS_MAX: usize = 512;
 
 /// A signature to verify.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,19 +57,48 @@ impl SignatureCheck {
     }
 }
 
+/// Decompressed keys, for callers that verify many single signatures of few signers.
+#[derive(Debug, Default)]
+pub struct RecentKeys(Mutex<BTreeMap<PublicKey, DecompressedKey>>);
+
+impl RecentKeys {
+    /// Always equals [`SignatureCheck::holds`].
+    #[must_use]
+    pub fn holds(&self, check: &SignatureCheck) -> bool {
+        self.decompress(check.key).is_some_and(|key| key.verifies(&check.message, &check.signature))
+    }
+
+    fn decompress(&self, key: PublicKey) -> Option<DecompressedKey> {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = lock().get(&key) {
+            return Some(*known);
+        }
+        let decompressed = key.decompress()?;
+        let mut keys = lock();
+        if keys.len() >= RECENT_KEYS_MAX {
+            keys.clear();
+        }
+        keys.insert(key, decompressed);
+        Some(decompressed)
+    }
+}
+
 /// The last valid signatures, for callers that meet the same ones within moments.
 #[derive(Debug, Default)]
-pub struct RecentSignatures(Mutex<VecDeque<SignatureCheck>>);
+pub struct RecentSignatures {
+    valid: Mutex<VecDeque<SignatureCheck>>,
+    keys: RecentKeys,
+}
 
 impl RecentSignatures {
     /// Always equals [`SignatureCheck::holds`].
     #[must_use]
     pub fn holds(&self, check: &SignatureCheck) -> bool {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.valid.lock().unwrap_or_else(PoisonError::into_inner);
         if lock().contains(check) {
             return true;
         }
-        let holds = check.holds();
+        let holds = self.keys.holds(check);
         if holds {
             let mut recent = lock();
             recent.truncate(RECENT_SIGNATURES_MAX - 1);
@@ -173,7 +204,21 @@ mod tests {
             assert!(recent.holds(&check));
             assert!(!recent.holds(&SignatureCheck { message: Hash::ZERO, ..check }));
             assert!(recent.holds(&check));
-            assert_eq!(recent.0.lock().unwrap().len(), count.min(RECENT_SIGNATURES_MAX));
+            assert_eq!(recent.valid.lock().unwrap().len(), count.min(RECENT_SIGNATURES_MAX));
+        }
+    }
+
+    #[test]
+    fn remembered_keys_are_bounded_and_change_no_answer() {
+        let (signer, keys) = (SigningKey::from_seed([1; 32]), RecentKeys::default());
+        let message = Domain::Header.hash(b"text");
+        let good =
+            SignatureCheck { key: signer.public(), message, signature: signer.sign(&message) };
+        for number in 0..3 * RECENT_KEYS_MAX {
+            // About half of these are points of the curve.
+            let key = PublicKey::from_bytes(*Domain::Header.hash(&number.to_le_bytes()).as_bytes());
+            assert!(keys.holds(&good) && !keys.holds(&SignatureCheck { key, ..good }));
+            assert!(keys.0.lock().unwrap().len() <= RECENT_KEYS_MAX);
         }
     }
 

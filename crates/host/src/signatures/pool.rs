@@ -4,7 +4,9 @@ use rayon::prelude::*;
 use rayon::{ThreadPool, ThreadPoolBuildError, ThreadPoolBuilder};
 use tributary_chain::Batch;
 use tributary_ledger::SignatureVerifier;
-use tributary_types::verify::{JOINED_SIGNATURES_MAX, RecentSignatures};
+use tributary_types::verify::{
+    JOINED_SIGNATURES_MAX, JOINED_SIGNATURES_MIN, RecentKeys, RecentSignatures,
+};
 use tributary_types::{Hash, PublicKey, SignatureCheck, verify_all};
 
 use super::cache::SignatureCache;
@@ -21,6 +23,7 @@ pub struct SignaturePool {
     cache: SignatureCache,
     /// Apart from `cache`, which costs nothing while it is empty.
     votes: RecentSignatures,
+    keys: RecentKeys,
     admission: SignatureMetrics,
     execution: SignatureMetrics,
 }
@@ -36,6 +39,7 @@ impl SignaturePool {
             threads: ThreadPoolBuilder::new().num_threads(threads).thread_name(name).build()?,
             cache: SignatureCache::new(remembered_max),
             votes: RecentSignatures::default(),
+            keys: RecentKeys::default(),
             admission: SignatureMetrics::new("admission"),
             execution: SignatureMetrics::new("execution"),
         })
@@ -51,7 +55,7 @@ impl SignaturePool {
     /// invalid ones.
     #[must_use]
     pub fn admit(&self, cluster: &Hash, batch: &Batch, owners: &[Option<PublicKey>]) -> bool {
-        if !batch.is_signed(cluster) {
+        if !self.keys.holds(&batch.signature_check(cluster)) {
             return false;
         }
         let signed = batch.owner_signatures.iter().zip(owners);
@@ -90,6 +94,9 @@ impl SignaturePool {
     }
 
     fn verify_unknown(&self, checks: &[SignatureCheck]) -> Vec<bool> {
+        if checks.len() < JOINED_SIGNATURES_MIN {
+            return checks.iter().map(|check| self.keys.holds(check)).collect();
+        }
         if checks.len() <= SIGNATURES_PER_CHUNK_MIN {
             return verify_all(checks);
         }

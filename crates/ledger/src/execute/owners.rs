@@ -71,7 +71,8 @@ impl Ledger {
         verify_batches: bool,
     ) -> Vec<BatchSignatureResults> {
         let batches = if verify_batches { &body.batches[..] } else { &[] };
-        let mut checks: Vec<_> = batches.iter().map(|batch| self.check_of(batch)).collect();
+        let mut checks: Vec<_> =
+            batches.iter().map(|batch| batch.signature_check(self.cluster())).collect();
         let places = self.owners_to_check(body, &mut checks);
         let answers = if checks.is_empty() { Vec::new() } else { verifier.verify(&checks) };
         let answered = |index: usize| answers.get(index).copied();
@@ -89,11 +90,6 @@ impl Ledger {
             results[number].owners[place] = result;
         }
         results
-    }
-
-    fn check_of(&self, batch: &Batch) -> SignatureCheck {
-        let message = batch.signing_hash(&self.core.rules.cluster);
-        SignatureCheck { key: batch.key, message, signature: batch.signature }
     }
 
     /// Adds the checks of all owner signatures of a body. Takes each key from the account, or from
