@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::sync::Notify;
+use tokio::time::timeout;
 use tributary_client::{AskError, ChainId, Client, EventCursor};
 
 use crate::limits::{
@@ -12,8 +15,14 @@ use crate::limits::{
     OLD_CHAIN_READ_INTERVAL,
 };
 
+/// Longer than the index's interval, so that the watch does not read between two of its steps.
+const PAUSE_AFTER_INDEX_MIN: Duration = Duration::from_millis(400);
+
 #[derive(Default)]
-pub struct ChainWatch(Mutex<BTreeMap<ChainId, Seen>>);
+pub struct ChainWatch {
+    seen: Mutex<BTreeMap<ChainId, Seen>>,
+    read_by_index: Notify,
+}
 
 #[derive(Default)]
 struct Seen {
@@ -28,14 +37,27 @@ impl ChainWatch {
         loop {
             let has_events = self.read_all(client).await;
             let chains = u32::try_from(client.chain_ids().len()).unwrap_or(u32::MAX);
-            let pause = if has_events {
+            let mut pause = if has_events {
                 (CHAIN_READ_INTERVAL_EACH * chains)
                     .clamp(CHAIN_READ_INTERVAL, CHAIN_READ_INTERVAL_MAX)
             } else {
                 OLD_CHAIN_READ_INTERVAL
             };
-            tokio::time::sleep(pause).await;
+            while timeout(pause, self.read_by_index.notified()).await.is_ok() {
+                pause = pause.max(PAUSE_AFTER_INDEX_MIN);
+            }
         }
+    }
+
+    /// The index has read all chains to their ends, which saves the next round of reads. Only the
+    /// watch's own read declares a new or failed chain reachable.
+    pub fn note_newest(&self, cursor: &EventCursor) {
+        let mut all = self.lock();
+        for chain in cursor.positions().into_keys() {
+            let Some(seen) = all.get_mut(&chain).filter(|it| it.failure.is_none()) else { return };
+            seen.newest = Some(cursor.only(chain));
+        }
+        self.read_by_index.notify_one();
     }
 
     /// `false` if routers or nodes are too old to have events.
@@ -86,7 +108,7 @@ impl ChainWatch {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ChainId, Seen>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -145,6 +145,9 @@ impl Writer<'_> {
             }
         };
         self.until = self.follower.progress().coverage.until;
+        if let Some(cursor) = self.follower.cursor().filter(|_| step.is_current) {
+            self.api.chains.note_newest(cursor);
+        }
         let count = step.event_count as u64;
         metrics::counter!("tributary_gateway_index_events_total").increment(count);
         Ok(pace::pause_after(&self.api.client, step, began.elapsed()).await?)

@@ -73,6 +73,14 @@ impl Follower {
         &self.progress
     }
 
+    /// The cursor after the events of the last step. `None` unless it is following the chains.
+    pub const fn cursor(&self) -> Option<&EventCursor> {
+        match &self.task {
+            Some(Task::Follow(reader)) => Some(&reader.cursor),
+            Some(Task::Rewind(_)) | None => None,
+        }
+    }
+
     /// After an error, the next step begins with what the database has.
     pub async fn step(&mut self) -> Result<Step, IndexError> {
         match Box::pin(self.try_step()).await {
