@@ -44,7 +44,7 @@ impl ChainWatch {
                 OLD_CHAIN_READ_INTERVAL
             };
             while timeout(pause, self.read_by_index.notified()).await.is_ok() {
-                pause = pause.max(PAUSE_AFTER_INDEX_MIN);
+                pause = pause.clamp(PAUSE_AFTER_INDEX_MIN, CHAIN_READ_INTERVAL_MAX);
             }
         }
     }
