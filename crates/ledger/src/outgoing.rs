@@ -1,8 +1,11 @@
 //! What other chains and clients get from a ledger: messages, and proofs of rows and of the route
 //! table.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use tributary_chain::channel::{DELIVERY_BYTES_MAX, DELIVERY_PROOF_BYTES_MAX, OutboxSlice};
-use tributary_chain::merkle::{MerklePath, TreeCommitment};
+use tributary_chain::merkle::{DenseTree, MerklePath, TreeCommitment};
 use tributary_chain::succession::{SUCCESSIONS_BYTES_MAX, Succession};
 use tributary_chain::{Certificate, ChannelLeaf, Delivery, Header, Message};
 use tributary_types::{AccountId, ChainId, Hash};
@@ -53,7 +56,65 @@ impl Outgoing {
     }
 }
 
+/// A copy of the channels tree of one header. It builds a path only for a delivery.
+#[derive(Debug, Default)]
+pub struct ChannelProofs {
+    /// Ascending by peer, as in the tree.
+    leaves: Vec<ChannelLeaf>,
+    tree: DenseTree,
+    /// For the peers that may not know the present validators.
+    successions: BTreeMap<ChainId, Vec<Succession>>,
+}
+
+impl ChannelProofs {
+    /// `None` if the chain is not a peer.
+    #[must_use]
+    pub fn leaf(&self, peer: ChainId) -> Option<&ChannelLeaf> {
+        self.leaves.get(self.index(peer)?)
+    }
+
+    /// Adds the proof to messages that end at the leaf's last one.
+    #[must_use]
+    pub fn prove(&self, peer: ChainId, slice: OutboxSlice) -> Option<Outgoing> {
+        let index = self.index(peer)?;
+        Some(Outgoing {
+            first_sequence: slice.first_sequence,
+            messages: slice.messages,
+            tail: slice.tail,
+            leaf: self.leaves[index],
+            path: self.tree.path(u32::try_from(index).ok()?)?,
+            channels: self.tree.commitment(),
+            successions: self.successions.get(&peer).cloned().unwrap_or_default(),
+        })
+    }
+
+    fn index(&self, peer: ChainId) -> Option<usize> {
+        self.leaves.binary_search_by_key(&peer, |leaf| leaf.peer).ok()
+    }
+}
+
 impl Ledger {
+    /// Makes `proofs` those of the last block. Copies the tree only if they differ.
+    pub fn update_channel_proofs(&self, proofs: &mut Arc<ChannelProofs>) {
+        let (channels, mut successions) = (&self.core.channels, BTreeMap::new());
+        if self.validators().set.version() > 0 {
+            successions
+                .extend(channels.peers().filter_map(|it| Some((it, self.successions_for(it)?))));
+        }
+        if proofs.leaves.is_empty()
+            || proofs.tree.commitment() != channels.tree().commitment()
+            || proofs.successions != successions
+        {
+            let (leaves, tree) = (channels.leaves(), channels.tree().clone());
+            *proofs = Arc::new(ChannelProofs { leaves, tree, successions });
+        }
+    }
+
+    /// `None` once the peer has acknowledged the present validators.
+    fn successions_for(&self, peer: ChainId) -> Option<Vec<Succession>> {
+        self.core.is_uninformed(peer).then(|| self.validators().successions.clone())
+    }
+
     /// The messages after number `after` for `peer`: as many as a delivery of `bytes_max` can hold,
     /// but at least one if there is any, and the hashes of the others.
     ///
@@ -61,10 +122,9 @@ impl Ledger {
     /// the peer has acknowledged them.
     #[must_use]
     pub fn outgoing(&self, peer: ChainId, after: u64, bytes_max: usize) -> Option<Outgoing> {
-        let is_uninformed = self.core.is_uninformed(peer);
-        let successions =
-            if is_uninformed { self.validators().successions.clone() } else { Vec::new() };
-        let room = room_for_messages(bytes_max, is_uninformed);
+        let successions = self.successions_for(peer);
+        let room = room_for_messages(bytes_max, successions.is_some());
+        let successions = successions.unwrap_or_default();
         let slice = self.core.channels.outbox(peer)?.slice(after, room)?;
         let (leaf, path, channels) = self.core.channels.prove(peer)?;
         Some(Outgoing {

@@ -5,12 +5,14 @@
 //! leaves of the last one are copied: one certified header of them suffices.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tributary_chain::{Certificate, Header};
-use tributary_ledger::{Ledger, Outgoing};
-use tributary_types::{BlockHeight, ChainId};
+use tributary_ledger::Ledger;
+use tributary_ledger::outgoing::ChannelProofs;
+use tributary_types::BlockHeight;
 
-use super::published::{CertifiedView, LeafProof};
+use super::published::CertifiedView;
 
 /// Executed heights that wait for their certificates. Beyond that the oldest are dropped,
 /// and the chain delivers from later headers. Votes are kept as long, and slow devices need that.
@@ -19,7 +21,9 @@ pub const CAPTURES_MAX: usize = 1_024;
 /// Leaves of headers that are not certified yet.
 #[derive(Debug, Default)]
 pub struct Captures {
-    by_height: BTreeMap<BlockHeight, (Header, BTreeMap<ChainId, LeafProof>)>,
+    by_height: BTreeMap<BlockHeight, (Header, Arc<ChannelProofs>)>,
+    /// Headers with the same channels share one copy.
+    last: Arc<ChannelProofs>,
 }
 
 impl Captures {
@@ -29,17 +33,8 @@ impl Captures {
         if self.by_height.contains_key(&header.height) {
             return;
         }
-        let mut leaves = BTreeMap::new();
-        for channel in ledger.channel_status() {
-            // After the last message: this gives the proof without messages.
-            let outgoing = ledger.outgoing(channel.peer, channel.sent, 0);
-            if let Some(outgoing) = outgoing {
-                let Outgoing { leaf, path, channels, successions, .. } = outgoing;
-                let proof = LeafProof { leaf, path, channels, successions };
-                leaves.insert(channel.peer, proof);
-            }
-        }
-        self.by_height.insert(header.height, (header.clone(), leaves));
+        ledger.update_channel_proofs(&mut self.last);
+        self.by_height.insert(header.height, (header.clone(), Arc::clone(&self.last)));
         while self.by_height.len() > CAPTURES_MAX {
             self.by_height.pop_first();
         }

@@ -1,21 +1,19 @@
 //! What a chain publishes, so that other threads can read it without a request.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 use tributary_chain::epoch::Epochs;
 use tributary_chain::membership::Departure;
-use tributary_chain::merkle::{MerklePath, TreeCommitment};
-use tributary_chain::succession::Succession;
-use tributary_chain::{Certificate, ChannelLeaf, Header};
+use tributary_chain::{Certificate, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::Ledger;
+use tributary_ledger::outgoing::ChannelProofs;
 use tributary_ledger::proof::{ProofVersion, TopologyProofParts, TrustProofParts};
 use tributary_replica::{Health, ReplicaStatus};
 use tributary_service::status::LedgerReport;
-use tributary_types::{ChainId, TimeMs};
+use tributary_types::TimeMs;
 use tributary_wire::witness::Committee;
 
 use super::ProofCapture;
@@ -210,16 +208,5 @@ impl Published {
 pub struct CertifiedView {
     pub header: Header,
     pub certificate: Certificate,
-    /// By receiving chain.
-    pub leaves: BTreeMap<ChainId, LeafProof>,
-}
-
-/// A channel leaf with its place in the channels tree.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LeafProof {
-    pub leaf: ChannelLeaf,
-    pub path: MerklePath,
-    pub channels: TreeCommitment,
-    /// For the certificate, if the receiver may not know its validators.
-    pub successions: Vec<Succession>,
+    pub leaves: Arc<ChannelProofs>,
 }

@@ -3,7 +3,6 @@
 //! It works in *runs* of blocks, each up to the next certificate. Readers see a run only when all
 //! of it has given the certified headers and is in the archive.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -157,7 +156,7 @@ impl Executor {
             has_left: false,
         });
         self.certified.send_replace(certificate.clone().map(|certificate| {
-            Arc::new(CertifiedView { header: header.clone(), certificate, leaves: BTreeMap::new() })
+            Arc::new(CertifiedView { header: header.clone(), certificate, leaves: Arc::default() })
         }));
         self.followed.update(|it| {
             let before = it.head.as_ref().map(|head| head.complete_until);

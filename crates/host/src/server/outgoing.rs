@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
+use tributary_chain::Delivery;
 use tributary_chain::channel::OutboxSlice;
-use tributary_chain::{Certificate, Delivery};
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, OUTGOING_WAIT_MS_MAX};
 
@@ -49,9 +49,7 @@ pub async fn outgoing(
 }
 
 fn is_newer(view: &Arc<CertifiedView>, known: ChannelCursor) -> bool {
-    let proof = view.leaves.get(&known.peer);
-    proof.is_some_and(|proof| {
-        let leaf = &proof.leaf;
+    view.leaves.leaf(known.peer).is_some_and(|leaf| {
         leaf.sent_sequence > known.after || leaf.received_sequence > known.acknowledged
     })
 }
@@ -65,25 +63,14 @@ async fn delivery(
     view: &CertifiedView,
     known: ChannelCursor,
 ) -> Result<Option<Delivery>, NodeError> {
-    let Some(proof) = view.leaves.get(&known.peer) else { return Ok(None) };
-    let through = proof.leaf.sent_sequence;
+    let Some(leaf) = view.leaves.leaf(known.peer) else { return Ok(None) };
+    let through = leaf.sent_sequence;
     let slice = if through > known.after {
         chain.messages(MessageRange { peer: known.peer, after: known.after, through }).await?
     } else {
         let first_sequence = known.after + 1;
         Some(OutboxSlice { first_sequence, messages: Vec::new(), tail: Vec::new() })
     };
-    Ok(slice.map(|slice| Delivery {
-        first_sequence: slice.first_sequence,
-        messages: slice.messages,
-        tail: slice.tail,
-        leaf: proof.leaf,
-        path: proof.path.clone(),
-        channels: proof.channels,
-        header: view.header.clone(),
-        certificate: Certificate {
-            votes: view.certificate.votes.clone(),
-            successions: proof.successions.clone(),
-        },
-    }))
+    let proved = slice.and_then(|slice| view.leaves.prove(known.peer, slice));
+    Ok(proved.map(|it| it.certified(view.header.clone(), view.certificate.clone())))
 }

@@ -182,6 +182,15 @@ impl Channels {
         Some((self.channels[number as usize].leaf(), path, self.tree.commitment()))
     }
 
+    /// As of the last commit.
+    pub(crate) const fn tree(&self) -> &DenseTree {
+        &self.tree
+    }
+
+    pub(crate) fn leaves(&self) -> Vec<ChannelLeaf> {
+        self.channels.iter().map(Channel::leaf).collect()
+    }
+
     pub(crate) fn status(&self) -> Vec<ChannelStatus> {
         let status = |channel: &Channel| ChannelStatus {
             peer: channel.peer,
