@@ -34,10 +34,10 @@ use tributary_service::{Topology, wall_clock};
 use tributary_transport::{Endpoint, FairLimit, FairPermit, Handler, Identity, Role, Trust};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
-use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
+use tributary_wire::node::{ChannelCursor, NodeError, NodeReply, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
-use tributary_wire::{Canonical, RefusalCause, released};
+use tributary_wire::{RefusalCause, released};
 
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
 use crate::history::archive::search::IdWindow;
@@ -52,7 +52,7 @@ use crate::node::status::SharedLimits;
 use crate::node::stop::{Stop, StopState};
 use crate::node::topology_follower::TopologyFollower;
 use crate::server::archive_reads::ArchiveReads;
-use crate::server::outgoing::{ChannelCursor, outgoing};
+use crate::server::outgoing::OpenPolls;
 use crate::server::query::Queries;
 use crate::server::receipts::ReceiptProofs;
 use crate::server::refusals::Refusals;
@@ -76,6 +76,7 @@ pub struct Server {
     admission: Admission,
     queries: Queries,
     waiters: Arc<FairLimit>,
+    polls: OpenPolls,
     refusals: Arc<Refusals>,
     generations: Arc<Generations>,
     trust: Trust,
@@ -125,6 +126,7 @@ impl Server {
             admission,
             queries,
             waiters: FairLimit::new(limits.waiters_max),
+            polls: OpenPolls::default(),
             refusals,
             generations,
             trust: endpoint.trust().clone(),
@@ -172,11 +174,11 @@ impl Server {
                 self.deliver(chain, deliveries, true).await
             }
             NodeRequest::Outgoing { chain, peer, after, acknowledged, wait_ms } => {
-                let chain = &*self.chain(chain)?;
-                let _permit = self.waiter(caller, chain.chain)?;
-                let found =
-                    outgoing(chain, ChannelCursor { peer, after, acknowledged }, wait_ms).await?;
-                Ok(NodeReply::Outgoing(found.map(|delivery| Box::new(Canonical(delivery)))))
+                let known = ChannelCursor { peer, after, acknowledged };
+                self.outgoing(caller, chain, known, wait_ms).await
+            }
+            NodeRequest::OutgoingToPeers { chain, known, wait_ms, replaces } => {
+                self.outgoing_to_peers(caller, chain, &known, wait_ms, replaces).await
             }
             NodeRequest::Query { chain, query } => {
                 self.query(caller, access::reader(caller.role), 0, &*self.chain(chain)?, query)

@@ -256,7 +256,7 @@ impl Credentials {
         // use.
         server.send_tls13_tickets = 0;
         server.session_storage = Arc::new(NoServerSessionStorage {});
-        server.alpn_protocols = Protocol::TypedErrorsAndTrust.and_older();
+        server.alpn_protocols = Protocol::SharedPolls.and_older();
         let mut client = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|error| key_error(&error))?
@@ -274,7 +274,7 @@ impl Credentials {
             identity,
             server: Arc::new(server.try_into().map_err(|error| key_error(&error))?),
             client: offering(Protocol::Trust)?,
-            typed_client: offering(Protocol::TypedErrorsAndTrust)?,
+            typed_client: offering(Protocol::SharedPolls)?,
             reset,
             periods,
             files: pem.paths.clone(),

@@ -144,6 +144,15 @@ impl PeerLink {
         Ok(!crate::trust::exchange::is_supported(&self.connected().await?.connection))
     }
 
+    /// Whether the peer's program is newer than release 0.3. Only an endpoint
+    /// [with typed errors](Endpoint::with_typed_errors) learns that.
+    ///
+    /// # Errors
+    /// [`RequestError::NotConnected`] after [`CONNECT_WAIT`].
+    pub async fn takes_shared_polls(&self) -> Result<bool, RequestError> {
+        Ok(Protocol::of(&self.connected().await?.connection) >= Protocol::SharedPolls)
+    }
+
     /// QUIC's estimate, or zero by UNIX sockets. `None` without a connection.
     #[must_use]
     pub fn round_trip(&self) -> Option<Duration> {

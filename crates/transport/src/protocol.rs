@@ -15,11 +15,15 @@ pub(crate) enum Protocol {
     Trust,
     /// The client needs no [`Handler::reword_for_released`](crate::Handler::reword_for_released).
     TypedErrors,
+    /// The newest one of release 0.3.
     TypedErrorsAndTrust,
+    /// A node takes one poll for several channels.
+    SharedPolls,
 }
 
 /// The names in the handshake, newest first.
-const NAMES: [(Protocol, &[u8]); 5] = [
+const NAMES: [(Protocol, &[u8]); 6] = [
+    (Protocol::SharedPolls, b"tributary/2+revocations+typed-errors+trust+shared-polls"),
     (Protocol::TypedErrorsAndTrust, b"tributary/2+revocations+typed-errors+trust"),
     (Protocol::TypedErrors, b"tributary/2+revocations+typed-errors"),
     (Protocol::Trust, b"tributary/2+revocations+trust"),
@@ -37,7 +41,7 @@ impl Protocol {
     }
 
     pub(crate) const fn has_trust_list(self) -> bool {
-        matches!(self, Self::Trust | Self::TypedErrorsAndTrust)
+        matches!(self, Self::Trust | Self::TypedErrorsAndTrust | Self::SharedPolls)
     }
 
     /// The names to offer, newest first.

@@ -126,6 +126,26 @@ pub enum NodeRequestOf<B> {
     ValidatorKey { chain: ChainId, validator: u16 },
     /// From auditors: the caller takes no more backups, so their age is not reported. The reply is `BackedUp`.
     ForgetBackup,
+    /// From relays: as `Outgoing`, for several channels. The node replies once any of them has news.
+    OutgoingToPeers {
+        chain: ChainId,
+        /// Strictly ascending by peer.
+        known: Vec<ChannelCursor>,
+        wait_ms: u64,
+        /// Ends the caller's other such requests for this chain, with empty replies.
+        replaces: bool,
+    },
+}
+
+/// How much of a channel the caller has already.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChannelCursor {
+    /// The receiving chain.
+    pub peer: ChainId,
+    /// The last message that the caller has.
+    pub after: u64,
+    /// The last acknowledgement of the receiving chain's own messages that the caller has.
+    pub acknowledged: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,6 +182,8 @@ pub enum NodeReply {
     Topology(Option<Box<(TopologyProof, Vec<Succession>)>>),
     /// With its signature over `key_offer_hash`.
     ValidatorKey(KeySignature),
+    /// As many deliveries as fit, at most one for each peer. Empty if there was nothing new in time.
+    OutgoingToPeers(Vec<Canonical<Delivery>>),
 }
 
 /// A part of a snapshot, which is the canonical bytes of its pages, one after the other.

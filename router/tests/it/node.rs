@@ -299,6 +299,7 @@ impl Handler for Node {
             | NodeRequest::Topology { .. }
             | NodeRequest::ValidatorKey { .. }
             | NodeRequest::Outgoing { .. }
+            | NodeRequest::OutgoingToPeers { .. }
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster
             | NodeRequest::Epochs(_)

@@ -41,7 +41,8 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
         | (
             NodeRequest::Deliver { .. }
             | NodeRequest::DeliverWatched { .. }
-            | NodeRequest::Outgoing { .. },
+            | NodeRequest::Outgoing { .. }
+            | NodeRequest::OutgoingToPeers { .. },
             Role::Relay,
         )
         | (

@@ -159,6 +159,26 @@ fn a_full_queue_is_told_at_once() {
 }
 
 #[test]
+fn a_poll_ends_the_one_that_it_replaces() {
+    let mut cluster = Cluster::new(1);
+    cluster.start(0);
+    assert!(serves(&cluster));
+    let relay = cluster.link(Role::Relay, 0);
+    let (wait_ms, start) = (tributary_wire::node::OUTGOING_WAIT_MS_MAX, std::time::Instant::now());
+    let poll =
+        NodeRequest::OutgoingToPeers { chain: CHAIN, known: vec![], wait_ms, replaces: true };
+    let first = cluster.runtime.block_on(async {
+        tokio::select! {
+            reply = relay.request(tributary_wire::encode(&poll)) => reply,
+            reply = relay.request(tributary_wire::encode(&poll)) => reply,
+        }
+    });
+    let first: NodeReply = tributary_wire::decode(&first.unwrap()).unwrap();
+    assert_eq!(first, NodeReply::OutgoingToPeers(vec![]));
+    assert!(start.elapsed().as_millis() < u128::from(wait_ms));
+}
+
+#[test]
 fn a_denial_reaches_each_router_in_the_form_that_it_knows() {
     let cluster = Cluster::running(1);
     cluster.wait_until_ready();

@@ -83,6 +83,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("NodeRequest", "ConfirmBatch", NEW_REQUEST),
     ("NodeRequest", "BackedUp", "a new request: a node that refuses it removes no blocks"),
     ("NodeRequest", "ForgetBackup", NEW_REQUEST),
+    ("NodeRequest", "OutgoingToPeers", "a new request: only nodes of later releases are asked"),
+    ("NodeReply", "OutgoingToPeers", NEW_REPLY),
     ("NodeReply", "BackedUp", NEW_REPLY),
     ("NodeRequest", "Topology", "a new request: only nodes of later releases are asked"),
     ("NodeReply", "Topology", NEW_REPLY),
