@@ -3,10 +3,11 @@
 //! A "turn" selects a replica: number `turn` modulo the number of replicas. So the caller gets to
 //! every replica by counting on.
 
+pub(crate) mod cursors;
 mod watched;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -44,6 +45,7 @@ pub struct ChainClient {
     committee: watch::Sender<Option<Arc<Committee>>>,
     /// The channels that start at the chain carry the same certificates.
     pub(crate) votes: RecentSignatures,
+    cursors: Mutex<cursors::SharedCursors>,
 }
 
 /// Why a request has no answer.
@@ -70,6 +72,7 @@ impl ChainClient {
             leader_turn: AtomicUsize::new(0),
             committee: watch::Sender::new(None),
             votes: RecentSignatures::default(),
+            cursors: Mutex::default(),
         }
     }
 
@@ -81,6 +84,17 @@ impl ChainClient {
     #[must_use]
     pub const fn chain(&self) -> ChainId {
         self.chain
+    }
+
+    pub(crate) fn replicas(&self) -> usize {
+        self.links.borrow().len().max(1)
+    }
+
+    /// Whether this replica knows [`NodeRequest::OutgoingToPeers`].
+    pub(crate) async fn takes_shared_polls(&self, turn: usize) -> Result<bool, AskError> {
+        let Some(link) = self.link_of(turn) else { return Ok(false) };
+        let takes = link.takes_shared_polls().await;
+        takes.map_err(|error| AskError::Silent { chain: self.chain, last: error.to_string() })
     }
 
     /// Asks one replica once. `wait_ms` is how long the replica may hold the request open.
@@ -169,7 +183,7 @@ impl ChainClient {
                 Err(reason) => reason,
             };
             // No replica is asked twice in a row, or a liar could keep the relay to itself.
-            let is_same = next == turn % self.links.borrow().len().max(1);
+            let is_same = next == turn % self.replicas();
             turn = if is_same { turn + 1 } else { next };
             if Instant::now() >= deadline {
                 return Err(AskError::Silent { chain: self.chain, last });

@@ -13,19 +13,16 @@ use tokio::time::{Instant, sleep};
 use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::{Cursor, SlowSource};
 use tributary_decisions::relay::verify::{Verdict, Verifier};
-use tributary_ledger::ChannelStatus;
 use tributary_service::wall_clock;
 use tributary_transport::Backoff;
-use tributary_types::ChainId;
-use tributary_wire::node::{NodeReply, NodeRequest};
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::node::{ChannelCursor, NodeReply, NodeRequest};
 
 use crate::chain_client::ChainClient;
+use crate::chain_client::cursors::{CURSOR_CHECK_INTERVAL, SourceChain};
 use crate::destination::{DeliveryResult, PendingDelivery};
 use crate::health::ChannelHealth;
+use crate::source::{OUTGOING_WAIT_MS, Waiter};
 
-/// How long the source chain may hold a request for new messages open, in ms.
-const OUTGOING_WAIT_MS: u64 = 2_000;
 /// How long a busy channel relies on the same leader of the destination before it asks another
 /// replica which one leads.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -49,12 +46,19 @@ pub struct ChannelRelay {
 }
 
 impl ChannelRelay {
-    pub async fn run(mut self) {
+    /// Runs the channel with polls of its own.
+    pub async fn run(self) {
+        self.run_with(None).await;
+    }
+
+    /// `polls` leads to [`crate::source::run`], and needs [`ChainClient::check_cursors`] to run too.
+    pub(crate) async fn run_with(mut self, polls: Option<mpsc::Sender<Waiter>>) {
         let mut backoff = Backoff::new();
         // The channels start at different replicas, so that every replica is asked.
         let mut turn = usize::from(self.destination.chain().get());
         loop {
-            let Err(reason) = self.deliver_until_error(&mut turn, &mut backoff).await;
+            let Err(reason) =
+                self.deliver_until_error(polls.as_ref(), &mut turn, &mut backoff).await;
             self.health.failed(&reason);
             turn = turn.wrapping_add(1);
             pause(&mut backoff).await;
@@ -65,6 +69,7 @@ impl ChannelRelay {
     /// source that is asked for messages.
     async fn deliver_until_error(
         &mut self,
+        polls: Option<&mpsc::Sender<Waiter>>,
         source_turn: &mut usize,
         backoff: &mut Backoff,
     ) -> Result<Infallible, String> {
@@ -73,7 +78,12 @@ impl ChannelRelay {
         let mut slow_source = SlowSource::default();
         let mut leader_checked = Instant::now();
         loop {
-            let offered = self.outgoing(cursor, *source_turn).await?;
+            let asked = Instant::now();
+            let offered = self.next_offer(polls, cursor, source_turn).await?;
+            if polls.is_some() && asked.elapsed() > CURSOR_CHECK_INTERVAL * 2 {
+                // The shared check has done it meanwhile.
+                leader_checked = Instant::now();
+            }
             if offered.as_ref().is_none_or(|it| slow_source.handle_delivery(it, wall_clock())) {
                 // Another replica of the source may have more.
                 *source_turn = source_turn.wrapping_add(1);
@@ -92,23 +102,23 @@ impl ChannelRelay {
                     continue;
                 }
             };
-            if cursor.is_behind(&delivery) {
-                cursor = self.read_cursor(None).await?;
+            let current = self.cursor_for(&delivery, cursor).await;
+            if let Ok(current) = current
+                && current != cursor
+                && !current.is_new(&delivery)
+            {
+                // Another relay has delivered it.
+                cursor = current;
+                continue;
             }
             let verdict = self.verifier.verify_with(&delivery, &|it| self.source.votes.holds(it));
             match verdict.map_err(|error| error.to_string())? {
                 Verdict::Certified => {}
                 Verdict::UnknownValidators => self.health.unverified(),
             }
-            self.health.offered(&delivery, cursor);
-            if self.rank > 0 {
-                sleep(Duration::from_millis(RANK_DELAY_MS * u64::from(self.rank))).await;
-                cursor = self.read_cursor(None).await?;
-                if !cursor.is_new(&delivery) {
-                    // Another relay has delivered it.
-                    continue;
-                }
-            }
+            // A message also ages while the destination is silent.
+            self.health.offered(&delivery, *current.as_ref().unwrap_or(&cursor));
+            cursor = current?;
             if !cursor.is_new(&delivery) {
                 return Err("the source sent only what the destination already has".to_owned());
             }
@@ -120,23 +130,64 @@ impl ChannelRelay {
         }
     }
 
+    /// The destination's cursor, once the relays of lower ranks have had their time to deliver.
+    async fn cursor_for(&self, delivery: &Delivery, known: Cursor) -> Result<Cursor, String> {
+        if self.rank > 0 {
+            let delay = Duration::from_millis(RANK_DELAY_MS * u64::from(self.rank));
+            let halfway = Instant::now() + delay / 2;
+            sleep(delay).await;
+            // Another channel's read may show already that the delivery has arrived.
+            let waited = Instant::now();
+            let cursor = self.cursor_since(None, halfway).await?;
+            return match cursor.is_new(delivery) {
+                true => self.cursor_since(None, waited).await,
+                false => Ok(cursor),
+            };
+        }
+        if known.is_behind(delivery) { self.read_cursor(None).await } else { Ok(known) }
+    }
+
     /// Asks the destination chain which messages it has. See [`ChainClient::read`] for `turn`.
     async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, String> {
-        let source = self.source.chain();
-        let chain = self.destination.chain();
-        let query = if self.is_source_added { Query::AllChannels } else { Query::Channels };
-        let reply = self.destination.read(self.verifier.cluster, query, turn).await;
-        let channels = match reply.map_err(|error| error.to_string())? {
-            NodeReply::Answer(answer) => match answer.value {
-                AnswerValue::Channels(channels) => channels,
-                _ => return Err(format!("chain {chain} sent a reply of the wrong type")),
-            },
-            _ => return Err(format!("chain {chain} sent a reply of the wrong type")),
-        };
-        let cursor = cursor_of(&channels, source)
-            .ok_or_else(|| format!("chain {chain} has no channel with chain {source}"))?;
+        self.cursor_since(turn, Instant::now()).await
+    }
+
+    async fn cursor_since(&self, turn: Option<usize>, since: Instant) -> Result<Cursor, String> {
+        let (cluster, source) = (self.verifier.cluster, self.source_chain());
+        let cursor = self.destination.cursor(cluster, source, turn, since).await?;
         self.health.destination_answered(cursor);
         Ok(cursor)
+    }
+
+    fn source_chain(&self) -> SourceChain {
+        SourceChain { id: self.source.chain(), is_added: self.is_source_added }
+    }
+
+    /// Waits for something after `cursor`, and sets `turn` to the replica that has it. `None` if
+    /// the cursor must be read again.
+    async fn next_offer(
+        &self,
+        polls: Option<&mpsc::Sender<Waiter>>,
+        cursor: Cursor,
+        turn: &mut usize,
+    ) -> Result<Option<Delivery>, String> {
+        if let Some(polls) = polls {
+            let Cursor { received: after, acknowledged } = cursor;
+            let known = ChannelCursor { peer: self.destination.chain(), after, acknowledged };
+            let (waiter, offered) = Waiter::new(known, *turn, Arc::clone(&self.health));
+            let ended = || "the task that polls the source has ended".to_owned();
+            polls.send(waiter).await.map_err(|_| ended())?;
+            let (source, health) = (self.source_chain(), Arc::clone(&self.health));
+            let (replica, delivery) = tokio::select! {
+                offer = offered => offer.map_err(|_| ended())?,
+                () = self.destination.cursor_differs(source, cursor, health) => return Ok(None),
+            };
+            *turn = replica;
+            if delivery.is_some() {
+                return Ok(delivery);
+            }
+        }
+        self.outgoing(cursor, *turn).await
     }
 
     /// Asks a replica of the source chain for everything after `cursor`. `None` if nothing was sent
@@ -168,11 +219,6 @@ impl ChannelRelay {
         self.delivery_queue.send(pending).await.map_err(|_| ended())?;
         result.await.map_err(|_| ended())?
     }
-}
-
-fn cursor_of(channels: &[ChannelStatus], source: ChainId) -> Option<Cursor> {
-    let channel = channels.iter().find(|channel| channel.peer == source)?;
-    Some(Cursor { received: channel.received, acknowledged: channel.acknowledged })
 }
 
 async fn pause(backoff: &mut Backoff) {

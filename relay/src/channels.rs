@@ -1,5 +1,6 @@
-//! Starts one [`ChannelRelay`] for each ordered pair of chains, and one task that delivers to each
-//! chain. A chain is added once the topology names a node of it and the HF chain its validators.
+//! Starts one [`ChannelRelay`] for each ordered pair of chains, and for each chain one task that
+//! polls it and one that delivers to it. A chain is added once the topology names a node of it and
+//! the HF chain its validators.
 //!
 //! The HF chain's answer needs no proof: with wrong validators, a relay only leaves the check of the
 //! signatures to the destination.
@@ -12,12 +13,13 @@ use tokio::task::JoinHandle;
 use tributary_chain::ValidatorSet;
 use tributary_decisions::relay::verify::Verifier;
 use tributary_ledger::Genesis;
+use tributary_ledger::limits::CHAINS_MAX;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{NodeLinks, PeerLink, RefusalLog};
-use tributary_types::ChainId;
+use tributary_types::{ChainId, Hash};
 use tributary_wire::node::NodeReply;
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -26,9 +28,12 @@ use crate::channel_relay::ChannelRelay;
 use crate::destination::{self, DELIVERY_QUEUE_MAX, PendingDelivery};
 use crate::health::ChannelHealth;
 use crate::relay::run_forever;
+use crate::source::{self, Waiter};
 
 pub(crate) struct Channels {
     genesis: Genesis,
+    /// The hash of the genesis.
+    cluster: Hash,
     topology: Topology,
     rank: u32,
     links: NodeLinks,
@@ -45,6 +50,7 @@ struct Chain {
     client: Arc<ChainClient>,
     validators: ValidatorSet,
     deliveries: mpsc::Sender<PendingDelivery>,
+    polls: mpsc::Sender<Waiter>,
 }
 
 struct Channel {
@@ -66,8 +72,18 @@ impl Channels {
         let decided: BTreeSet<_> = genesis.chains.iter().map(|chain| chain.id).collect();
         let sets = decided.iter().filter_map(|id| Some((*id, genesis.validator_set(*id)?)));
         let (sets, genesis): (Vec<_>, _) = (sets.collect(), genesis.clone());
-        let mut all =
-            Self { genesis, topology, rank, links, supervisor, chains, channels, decided, watched };
+        let mut all = Self {
+            cluster: genesis.hash(),
+            genesis,
+            topology,
+            rank,
+            links,
+            supervisor,
+            chains,
+            channels,
+            decided,
+            watched,
+        };
         sets.into_iter().for_each(|(id, validators)| all.add(id, validators));
         all.publish();
         all
@@ -134,11 +150,17 @@ impl Channels {
         let (deliveries, queue) = mpsc::channel(DELIVERY_QUEUE_MAX);
         let delivering =
             destination::run_from(self.genesis.first_engine(id), Arc::clone(&client), queue);
+        let (cluster, checked) = (self.cluster, Arc::clone(&client));
         self.supervisor.task(&format!("delivery to chain {id}"), async move {
-            delivering.await;
-            Ok::<(), String>(())
+            tokio::select! {
+                never = checked.check_cursors(cluster) => match never {},
+                () = delivering => Ok::<(), String>(()),
+            }
         });
-        let new = Chain { client, validators, deliveries };
+        let (polls, waiters) = mpsc::channel(CHAINS_MAX);
+        let polling = source::run(Arc::clone(&client), waiters);
+        self.supervisor.task(&format!("polls of chain {id}"), polling);
+        let new = Chain { client, validators, deliveries, polls };
         for other in self.chains.values() {
             let both = [self.start_channel(&new, other), self.start_channel(other, &new)];
             self.channels.extend(both);
@@ -154,11 +176,12 @@ impl Channels {
             is_source_added: self.genesis.chain(from).is_none(),
             destination: Arc::clone(&destination.client),
             delivery_queue: destination.deliveries.clone(),
-            verifier: Verifier::new(self.genesis.hash(), from, to, source.validators.clone()),
+            verifier: Verifier::new(self.cluster, from, to, source.validators.clone()),
             rank: self.rank,
             health: Arc::clone(&health),
         };
-        let task = run_forever(&self.supervisor, &format!("channel {from} to {to}"), relay.run());
+        let running = relay.run_with(Some(source.polls.clone()));
+        let task = run_forever(&self.supervisor, &format!("channel {from} to {to}"), running);
         Channel { ends: [from, to], health, task }
     }
 

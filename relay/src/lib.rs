@@ -17,7 +17,7 @@
 //! [`relay`] starts one [`channel_relay`] for each channel. It asks the source chain for messages
 //! ([`chain_client`]), checks them ([`verify`]), and passes them to [`destination`], which sends
 //! them to the destination chain. [`cursor`] is what the destination has already, [`health`] has
-//! the metrics.
+//! the metrics. The channels of a chain share their polls (`source`) and their reads of cursors.
 //!
 //! Acknowledgements travel the same way. Every delivery states how many messages its source has
 //! received. A delivery without messages is only an acknowledgement.
@@ -31,6 +31,7 @@ pub mod channel_relay;
 mod channels;
 
 pub mod destination;
+mod source;
 
 pub mod chain_client;
 

@@ -91,7 +91,7 @@ impl Relay {
         credentials.trust().follow(genesis);
         let stored = config.tls.trust_file(&config.name);
         let stored = RevocationFile::open_for_charter(stored, credentials.trust())?;
-        let endpoint = Endpoint::client(credentials)?;
+        let endpoint = Endpoint::client(credentials)?.with_typed_errors();
         supervisor.task("trust list", async { Err::<(), _>(stored.run().await) });
         let links = NodeLinks::new(endpoint.clone());
         let started =
