@@ -51,7 +51,7 @@ impl Waiter {
         health: Arc<ChannelHealth>,
     ) -> (Self, oneshot::Receiver<Offer>) {
         let (offer, offered) = oneshot::channel();
-        let stay = Stay { turn, until: Instant::now() + WAIT, is_idle: false };
+        let stay = Stay { turn, until: Instant::now() + WAIT, is_ahead: false };
         (Self { known, health, offer, stay, pause: PAUSE_MIN, poll: None }, offered)
     }
 }
@@ -61,18 +61,19 @@ impl Waiter {
 struct Stay {
     turn: usize,
     until: Instant,
-    is_idle: bool,
+    /// It is one replica ahead of the idle channels, and may wait there for them.
+    is_ahead: bool,
 }
 
 impl Stay {
-    /// Joins the idle channels. A channel that was busy gets another replica in any case.
+    /// Joins the idle channels, but stays at one replica at most twice in a row.
     fn next(self, idle: &mut Self, replicas: usize, now: Instant) -> Self {
         let turn = self.turn.wrapping_add(1);
         if idle.until <= now {
-            *idle = Self { turn, until: now + WAIT, is_idle: true };
+            *idle = Self { turn, until: now + WAIT, is_ahead: false };
         }
         let is_same = idle.turn % replicas == self.turn % replicas;
-        if is_same && !self.is_idle { Self { turn, ..*idle } } else { *idle }
+        if is_same && !self.is_ahead { Self { turn, is_ahead: true, ..*idle } } else { *idle }
     }
 }
 
@@ -96,7 +97,7 @@ pub(crate) async fn run(
     client: Arc<ChainClient>,
     mut queue: mpsc::Receiver<Waiter>,
 ) -> Result<(), String> {
-    let idle = Stay { turn: 0, until: Instant::now(), is_idle: true };
+    let idle = Stay { turn: 0, until: Instant::now(), is_ahead: false };
     let (waiters, open, results) = Default::default();
     let mut source = Source { client, waiters, idle, open, last_poll: 0, results };
     loop {
@@ -225,12 +226,22 @@ mod tests {
     #[test]
     fn idle_channels_come_together_and_visit_every_replica() {
         let start = Instant::now();
-        let mut idle = Stay { turn: 0, until: start, is_idle: true };
-        let mut stays = [0, 1, 2].map(|turn| Stay { turn, until: start, is_idle: false });
+        let mut idle = Stay { turn: 0, until: start, is_ahead: false };
+        let mut stays = [0, 1, 2].map(|turn| Stay { turn, until: start, is_ahead: false });
         let turns = [0, 1, 2, 3].map(|round: u32| {
             stays = stays.map(|it| it.next(&mut idle, 3, start + WAIT * round));
             stays.map(|it| it.turn % 3)
         });
         assert_eq!(turns, [[1, 2, 1], [2; 3], [0; 3], [1; 3]]);
+    }
+
+    #[test]
+    fn a_late_reply_keeps_no_channel_at_its_replica() {
+        let now = Instant::now();
+        let mut idle = Stay { turn: 0, until: now, is_ahead: false };
+        let held = idle.next(&mut idle, 3, now);
+        // The other idle channels have come round to the same replica.
+        idle.until = now + WAIT * 4;
+        assert_ne!(held.next(&mut idle, 3, now + WAIT * 3).turn, held.turn);
     }
 }
