@@ -20,12 +20,13 @@ impl Replica {
     }
 
     /// Whether little work is due: at most `bytes` of the log wait to be executed, no checkpoint is
-    /// near, and no state root over many changes is due.
+    /// near or requested by a peer, and no state root over many changes is due.
     #[must_use]
     pub fn is_at_rest(&self, bytes: usize) -> bool {
         let soon = self.now.map_or(TimeMs::default(), |now| now.wall.plus_ms(SOON_MS));
         self.engine.unapplied_bytes() <= bytes
             && !self.checkpoints.is_near()
+            && !self.is_state_requested()
             && !self.reads.want_provable()
             && !self.ledger.has_much_to_hash(soon)
     }
