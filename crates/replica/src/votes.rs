@@ -326,8 +326,7 @@ impl Votes {
         };
         let votes = signers_of(own);
         if votes.len() >= quorum {
-            // Every receiver would have to verify further votes too.
-            return self.certify(header, Certificate::new(votes[..quorum].to_vec()));
+            return self.certify(header, Certificate::new(votes));
         }
         for (other, _) in height.votes.values().filter(|(signed, _)| *signed != own) {
             let votes = signers_of(*other);

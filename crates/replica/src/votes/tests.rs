@@ -73,15 +73,6 @@ fn votes_that_come_before_execution_count() {
 }
 
 #[test]
-fn a_certificate_has_no_votes_beyond_the_quorum() {
-    let mut votes = votes(3);
-    receive(&mut votes, 1, &header(1, 0));
-    receive(&mut votes, 2, &header(1, 0));
-    let done = execute(&mut votes, &header(1, 0));
-    assert!(matches!(done, Tallied::Certified(_, certificate) if certificate.votes.len() == 2));
-}
-
-#[test]
 fn a_vote_counts_once_and_only_with_its_signature() {
     let mut votes = votes(5);
     execute(&mut votes, &header(1, 0));
