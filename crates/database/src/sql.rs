@@ -142,6 +142,12 @@ impl Value {
     }
 }
 
+/// Completes `INSERT INTO table (columns)`. There must be a row, and no first column may be NULL.
+pub(crate) fn insert(start: &'static str, rows: Vec<Sql>) -> Sql {
+    let all = sql!(start).and(sql!("SELECT * FROM (VALUES")).and_padded_list(rows);
+    all.and(sql!(") AS given WHERE column1 IS NOT NULL"))
+}
+
 /// With `$1`, `$2` and so on for the question marks.
 fn numbered(text: &str) -> String {
     let part = |(number, part): (usize, &str)| match number {

@@ -124,9 +124,3 @@ fn among<T: ToValue>(start: &'static str, values: &[T]) -> Sql {
     let values = values.iter().map(|value| sql!("?", value));
     Sql::new(start).and(sql!("IN (")).and_padded_list(values.collect()).and(sql!(")"))
 }
-
-/// Completes `INSERT INTO table (columns)`. There must be a row, and no first column may be NULL.
-fn insert(start: &'static str, rows: Vec<Sql>) -> Sql {
-    let all = sql!(start).and(sql!("SELECT * FROM (VALUES")).and_padded_list(rows);
-    all.and(sql!(") AS given WHERE column1 IS NOT NULL"))
-}

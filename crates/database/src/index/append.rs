@@ -122,10 +122,9 @@ fn spans(progress: &mut Progress, events: &[Entry]) -> Vec<Sql> {
         *earliest = first;
     }
     let update = sql!("UPDATE index_spans SET earliest = ? WHERE earliest > ?", first, first);
-    let head = "INSERT INTO index_spans (span, earliest, latest) VALUES";
-    let inserts = inserts(head, "(?,?,?)", &spans, |sql, (span, (earliest, latest))| {
-        sql.with(span).with(earliest).with(latest)
-    });
+    let head = "INSERT INTO index_spans (span, earliest, latest)";
+    let inserts =
+        inserts(head, &spans, |(span, (earliest, latest))| sql!("(?,?,?)", span, earliest, latest));
     let tail = "ON CONFLICT (span) DO UPDATE SET latest = excluded.latest";
     [update].into_iter().chain(inserts.into_iter().map(|it| it.and(sql!(tail)))).collect()
 }

@@ -8,10 +8,9 @@ use tributary_types::OutcomeCode;
 use super::entry::{Identity, id_key};
 use super::filter::terms;
 use super::{Entry, one_of};
-use crate::sql::{Sql, sql};
+use crate::sql::{Sql, insert, sql};
 
-/// The numbers of rows that a statement can have. Each is prepared once.
-const STATEMENT_ROWS: [usize; 10] = [512, 256, 128, 64, 32, 16, 8, 4, 2, 1];
+const STATEMENT_ROWS_MAX: usize = 512;
 
 #[derive(Default)]
 pub(super) struct Changes {
@@ -83,27 +82,22 @@ impl Changes {
 
         let mut all = deletions(&old.iter().map(|it| it.0).collect::<Vec<_>>());
         for (term, numbers) in ended {
-            all.extend(numbers.chunks(STATEMENT_ROWS[0]).map(|some| {
+            all.extend(numbers.chunks(STATEMENT_ROWS_MAX).map(|some| {
                 sql!("DELETE FROM index_terms WHERE term = ? AND number", term).and(one_of(some))
             }));
         }
-        let head = "INSERT INTO index_payments (number, id_key, parent_key, entry) VALUES";
-        all.extend(inserts(head, "(?,?,?,?)", &new, |sql, (number, it)| {
-            sql.with(number).with(&id_key(it.identity())).with(&it.parent().map(id_key)).with(it)
+        let head = "INSERT INTO index_payments (number, id_key, parent_key, entry)";
+        all.extend(inserts(head, &new, |(number, it)| {
+            sql!("(?,?,?,?)", number, id_key(it.identity()), it.parent().map(id_key), it)
         }));
-        let head = "INSERT INTO index_terms (term, number) VALUES";
-        all.extend(inserts(head, "(?,?)", &new_terms, |sql, (term, number)| {
-            sql.with(term).with(number)
-        }));
+        let head = "INSERT INTO index_terms (term, number)";
+        all.extend(inserts(head, &new_terms, |(term, number)| sql!("(?,?)", term, number)));
         let holds: Vec<_> =
             new.into_iter().filter(|it| it.1.outcome == OutcomeCode::Held).collect();
-        let head = "INSERT INTO index_holds (number, is_open, ends, expiry) VALUES";
-        all.extend(inserts(head, "(?,?,?,?)", &holds, |sql, (number, hold)| {
+        let head = "INSERT INTO index_holds (number, is_open, ends, expiry)";
+        all.extend(inserts(head, &holds, |(number, hold)| {
             let ends = hold.end.map(|end| end.time).or(hold.held_until());
-            sql.with(number)
-                .with(&hold.is_open_hold())
-                .with(&ends)
-                .with(&hold.expiry().map(|it| it.0))
+            sql!("(?,?,?,?)", number, hold.is_open_hold(), ends, hold.expiry().map(|it| it.0))
         }));
         all
     }
@@ -112,7 +106,7 @@ impl Changes {
 /// They leave the terms of these numbers.
 pub(super) fn deletions(numbers: &[i64]) -> Vec<Sql> {
     let heads = ["DELETE FROM index_payments WHERE number", "DELETE FROM index_holds WHERE number"];
-    let chunks = numbers.chunks(STATEMENT_ROWS[0]);
+    let chunks = numbers.chunks(STATEMENT_ROWS_MAX);
     chunks.flat_map(|some| heads.map(|head| sql!(head).and(one_of(some)))).collect()
 }
 
@@ -131,19 +125,8 @@ fn sorted_terms(entries: &[(i64, &Entry)]) -> Vec<(i64, i64)> {
     all
 }
 
-/// `bind` adds the values for the `placeholders` of one row.
-pub(super) fn inserts<T>(
-    head: &'static str,
-    placeholders: &'static str,
-    mut rows: &[T],
-    bind: impl Fn(Sql, &T) -> Sql,
-) -> Vec<Sql> {
-    let mut statements = Vec::new();
-    for count in STATEMENT_ROWS {
-        let chunks = rows.chunks_exact(count);
-        rows = chunks.remainder();
-        let text = || format!("{head} {}", vec![placeholders; count].join(","));
-        statements.extend(chunks.map(|some| some.iter().fold(Sql::of_schema(text()), &bind)));
-    }
-    statements
+pub(super) fn inserts<T>(head: &'static str, all: &[T], row: impl Fn(&T) -> Sql) -> Vec<Sql> {
+    all.chunks(STATEMENT_ROWS_MAX)
+        .map(|some| insert(head, some.iter().map(&row).collect()))
+        .collect()
 }

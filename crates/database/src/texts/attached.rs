@@ -10,10 +10,9 @@ use tributary_types::{AccountId, PaymentId};
 
 use super::{
     Description, LOCK, Metadata, ReferenceText, STATEMENT_ROWS_MAX, Subject, Texts, among, digest,
-    insert,
 };
 use crate::connection::Transaction;
-use crate::sql::{Json, Row, Sql, sql};
+use crate::sql::{Json, Row, Sql, insert, sql};
 use crate::{Database, Error, Result};
 
 /// For at least so long, the same key is the same payment.

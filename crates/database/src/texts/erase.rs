@@ -35,7 +35,7 @@ impl Database {
         let is_known = had_document || !keys.is_empty();
         keys.retain(ReferenceKey::may_have_text);
         for key in keys {
-            let statement = super::insert(references::INSERT, vec![key.values(None, None)]).and(sql!(
+            let statement = sql!(references::INSERT).and(key.erased_row()).and(sql!(
                 "ON CONFLICT (account, reference, other) DO UPDATE SET original = NULL, is_erased = 1"
             ));
             transaction.execute(statement).await?;

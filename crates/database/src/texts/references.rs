@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::BoxFuture;
 use tributary_types::{AccountClass, AccountId, Reference, TimeMs};
 
-use super::{LOCK, STATEMENT_ROWS_MAX, Subject, Texts, among, insert};
+use super::{LOCK, STATEMENT_ROWS_MAX, Subject, Texts};
 use crate::connection::Transaction;
 use crate::sql::{Row, Sql, sql};
 use crate::{Database, Result};
@@ -83,10 +83,9 @@ impl ReferenceKey {
         Ok(Self { account: row.get(0)?, reference: row.get::<Reference>(1)?.0, other: row.get(2)? })
     }
 
-    /// One row for [`INSERT`]. Without a text it is an erased one.
-    pub(super) fn values(&self, text: Option<&str>, now: Option<TimeMs>) -> Sql {
-        let (reference, bytes) = (Reference(self.reference), text.map(|it| it.as_bytes().to_vec()));
-        sql!("(?, ?, ?, ?, ?, ?)", self.account, reference, self.other, bytes, text.is_none(), now)
+    /// The row of an erased text, for [`INSERT`].
+    pub(super) fn erased_row(&self) -> Sql {
+        sql!("VALUES (?, ?, ?, NULL, 1, NULL)", self.account, Reference(self.reference), self.other)
     }
 }
 
@@ -158,34 +157,28 @@ impl Database {
         all: &[ReferenceText],
     ) -> Result<()> {
         for some in all.chunks(STATEMENT_ROWS_MAX) {
-            let mut accounts: Vec<_> =
-                some.iter().flat_map(|it| [it.key.account, it.key.other]).collect();
-            accounts.dedup();
-            let query =
-                among("SELECT account, erased_at FROM text_erasures WHERE account", &accounts);
-            let query = query.and(sql!("UNION ALL SELECT NULL,")).and(self.clock());
-            let (mut erasures, mut now) = (BTreeMap::<AccountId, TimeMs>::new(), None);
-            for row in transaction.rows(query).await? {
-                let time: TimeMs = row.get(1)?;
-                if let Some(account) = row.optional(0)? {
-                    erasures
-                        .entry(account)
-                        .and_modify(|last| *last = time.max(*last))
-                        .or_insert(time);
-                } else {
-                    now = Some(time);
-                }
-            }
-            // PostgreSQL refuses a statement that updates a row twice.
-            let mut rows = BTreeMap::new();
-            for ReferenceText { key, text, sent } in some {
-                let erased = erasures.get(&key.account).max(erasures.get(&key.other));
-                let text = erased.is_none_or(|erased| erased < sent).then_some(text.as_str());
-                rows.entry(*key).or_insert_with(|| key.values(text, now));
-            }
-            let statement = insert(INSERT, rows.into_values().collect()).and(sql!(
-            "ON CONFLICT (account, reference, other) DO UPDATE SET stored_at = excluded.stored_at"
-        ));
+            // PostgreSQL refuses a statement that updates a row twice. The first text of a key counts.
+            let distinct: BTreeMap<_, _> = some.iter().rev().map(|it| (it.key, it)).collect();
+            let rows = distinct.into_values().map(|ReferenceText { key, text, sent }| {
+                let (reference, text) = (Reference(key.reference), text.as_bytes().to_vec());
+                sql!("(?, ?, ?, ?, ?)", key.account, reference, key.other, text, sent)
+            });
+            let statement = sql!(INSERT)
+                .and(sql!(
+                    "SELECT column1, column2, column3, CASE WHEN NOT is_late THEN column4 END, \
+                     CASE WHEN is_late THEN 1 ELSE 0 END,"
+                ))
+                .and(self.clock())
+                .and(sql!(
+                    "FROM (SELECT *, EXISTS (SELECT 1 FROM text_erasures WHERE erased_at >= column5 \
+                     AND account = column1) OR EXISTS (SELECT 1 FROM text_erasures \
+                     WHERE erased_at >= column5 AND account = column3) AS is_late FROM (VALUES"
+                ))
+                .and_padded_list(rows.collect())
+                .and(sql!(
+                    ") AS given) AS checked WHERE column1 IS NOT NULL \
+                     ON CONFLICT (account, reference, other) DO UPDATE SET stored_at = excluded.stored_at"
+                ));
             transaction.queue(statement).await?;
         }
         Ok(())

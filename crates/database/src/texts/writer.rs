@@ -68,11 +68,18 @@ struct Group {
     new_rows: usize,
     /// The most payments in flight that a caller has seen.
     in_flight: usize,
-    /// The end, the duration and the `in_flight` of the last transaction that had callers.
-    previous: Option<(Instant, Duration, usize)>,
+    previous: Option<PreviousCommit>,
     outcomes_due: Option<Instant>,
     /// No transaction may leave out the outcomes, because one is awaited or decides which texts count.
     has_urgent_outcome: bool,
+}
+
+/// The last transaction that had callers.
+#[derive(Clone, Copy)]
+struct PreviousCommit {
+    ended: Instant,
+    took: Duration,
+    in_flight: usize,
 }
 
 impl Default for TextWriter {
@@ -171,7 +178,9 @@ impl Group {
         if self.callers.is_empty() {
             return self.outcomes_due;
         }
-        let Some((ended, took, before)) = self.previous else { return Some(now) };
+        let Some(PreviousCommit { ended, took, in_flight: before }) = self.previous else {
+            return Some(now);
+        };
         // Replies leave in bursts, so the first new request sees few others.
         let in_flight = self.in_flight.max(before);
         if in_flight <= GATHER_ABOVE || self.callers.len() >= in_flight.min(GATHER_CALLERS_MAX) {
@@ -205,8 +214,11 @@ impl Group {
             self.changes.executions = changes.executions;
             (self.has_urgent_outcome, self.outcomes_due) = (true, Some(ended + RETRY_PAUSE));
         }
-        self.previous =
-            if callers.is_empty() { previous } else { Some((ended, ended - now, in_flight)) };
+        self.previous = if callers.is_empty() {
+            previous
+        } else {
+            Some(PreviousCommit { ended, took: ended - now, in_flight })
+        };
         let results = std::iter::repeat_n(result.map(|()| Commit::default()), callers.len());
         for (caller, result) in callers.into_iter().zip(results) {
             // It fails if the request has ended.
@@ -264,6 +276,10 @@ mod tests {
         (before, after)
     }
 
+    fn group_after(ended: Instant, took: Duration, in_flight: usize) -> Group {
+        Group { previous: Some(PreviousCommit { ended, took, in_flight }), ..Group::default() }
+    }
+
     async fn open_count(database: &Database) -> usize {
         database.open_submissions(PaymentId::of_bits(TimeMs::new(2), 0)).await.unwrap().len()
     }
@@ -272,7 +288,7 @@ mod tests {
     async fn payments_under_load_share_commits_and_prepared_statements() {
         let directory = tempfile::tempdir().unwrap();
         let (database, now) = (Database::of_directory(directory.path()).unwrap(), Instant::now());
-        let mut group = Group { previous: Some((now, GATHER_TIME_MAX, 0)), ..Group::default() };
+        let mut group = group_after(now, GATHER_TIME_MAX, 0);
         // 245 payments arrive one by one, while the clock stands still.
         for in_flight in (20..30).flat_map(|count| vec![count; count]) {
             let ((before, after), (done, _result)) =
@@ -287,9 +303,9 @@ mod tests {
         group.commit(&database, group.due(now).unwrap()).await;
         let statements = STATEMENTS.take();
         let count = |text: &str| statements.concat().matches(text).count();
-        assert_eq!(statements.len() + count(";"), 10 * 7 + 4);
-        assert_eq!((count("COMMIT"), statements.len()), (10 + 1, 10 * 3 + 2));
-        assert_eq!((count("INSERT OR ROLLBACK"), BTreeSet::from_iter(&statements).len()), (30, 5));
+        assert_eq!(statements.len() + count(";"), 10 * 6 + 4);
+        assert_eq!((count("COMMIT"), statements.len()), (10 + 1, 10 * 2 + 2));
+        assert_eq!((count("INSERT OR ROLLBACK"), BTreeSet::from_iter(&statements).len()), (30, 4));
         assert_eq!(open_count(&database).await, 0);
     }
 
@@ -297,7 +313,7 @@ mod tests {
     fn a_lone_payment_and_an_outcome_that_deletes_texts_do_not_wait() {
         let (now, (before, after)) = (Instant::now(), payment(Execution::NotExecuted));
         for (changes, done) in [(before, Some(oneshot::channel().0)), (after, None)] {
-            let mut group = Group { previous: Some((now, GATHER_TIME_MAX, 1)), ..Group::default() };
+            let mut group = group_after(now, GATHER_TIME_MAX, 1);
             group.add(Job { changes, done, in_flight: 1 }, now);
             assert_eq!(group.due(now), Some(now));
         }
@@ -306,7 +322,7 @@ mod tests {
     #[test]
     fn a_group_waits_for_at_most_two_commits_and_not_at_all_when_it_is_large() {
         let (now, took) = (Instant::now(), Duration::from_millis(1));
-        let mut group = Group { previous: Some((now, took, 1_000)), ..Group::default() };
+        let mut group = group_after(now, took, 1_000);
         for count in 1..=GATHER_CALLERS_MAX {
             let (changes, done) = (payment(Execution::Executed).0, Some(oneshot::channel().0));
             group.add(Job { changes, done, in_flight: count }, now);
@@ -316,7 +332,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_early_checkpoint_needs_a_long_log_and_no_writer() {
+    async fn an_early_checkpoint_needs_a_long_log_and_runs_beside_a_writer() {
         let directory = tempfile::tempdir().unwrap();
         let database = Database::of_directory(directory.path()).unwrap();
         let _writer = database.begin().await.unwrap();
