@@ -164,16 +164,6 @@ impl Database {
         Ok(())
     }
 
-    /// Copies SQLite's log into its file if that lacks this many pages. Commits go on meanwhile.
-    pub(crate) async fn checkpoint_from(&self, pages: i64) -> Result<()> {
-        if let Some(log) = self.row(sql!("PRAGMA wal_checkpoint(NOOP)")).await?
-            && log.get::<i64>(1)? - log.get::<i64>(2)? >= pages
-        {
-            self.rows(sql!("PRAGMA wal_checkpoint(PASSIVE)")).await?;
-        }
-        Ok(())
-    }
-
     /// The wait for readers is short, because all writers wait meanwhile.
     async fn log_is_busy(&self) -> Result<bool> {
         let empty = sql!(

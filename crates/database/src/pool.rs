@@ -27,8 +27,6 @@ pub(crate) const SQLITE_WRITER: &str = "PRAGMA busy_timeout = 8000; PRAGMA temp_
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON; \
     PRAGMA cache_size = -65536; PRAGMA wal_autocheckpoint = 16000; \
     PRAGMA journal_size_limit = 67108864";
-/// A little below `wal_autocheckpoint`, whose checkpoint holds up the commit that causes it.
-pub(crate) const EARLY_CHECKPOINT_PAGES: i64 = 14_500;
 /// The server frees the locks of a gateway that has vanished.
 pub(crate) const POSTGRES: &str = "SET client_min_messages = error; SET statement_timeout = '9s'; \
     SET idle_in_transaction_session_timeout = '30s'; SET jit = off; \

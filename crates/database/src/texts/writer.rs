@@ -8,12 +8,10 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
-use tokio::sync::{Mutex, Notify, mpsc, oneshot};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 
 use super::{Execution, TextChanges};
-use crate::pool::EARLY_CHECKPOINT_PAGES;
 use crate::{Database, Error, Result};
 
 /// Beyond this, requests wait for a place.
@@ -32,10 +30,8 @@ const GATHER_CALLERS_MAX: usize = 64;
 const GATHER_COMMITS_MAX: u32 = 2;
 const GATHER_TIME_EACH: Duration = Duration::from_micros(300);
 const GATHER_TIME_MAX: Duration = Duration::from_millis(20);
-/// How often the size of SQLite's log is read while texts are written.
-const CHECKPOINT_POLL: Duration = Duration::from_millis(100);
 /// An open submission is read like an executed one, so that outcome can wait for others.
-const OUTCOME_DELAY: Duration = Duration::from_millis(100);
+const OUTCOME_DELAY: Duration = Duration::from_millis(500);
 
 pub struct TextWriter {
     jobs: mpsc::Sender<Job>,
@@ -120,20 +116,6 @@ impl TextWriter {
     }
 
     pub async fn run(&self, database: &Database) {
-        let committed = Notify::new();
-        let checkpoints = async {
-            while !database.is_postgres() {
-                committed.notified().await;
-                if let Err(error) = database.checkpoint_from(EARLY_CHECKPOINT_PAGES).await {
-                    tracing::debug!(%error, "the checkpoint is left to a commit");
-                }
-                sleep(CHECKPOINT_POLL).await;
-            }
-        };
-        join(self.commit_groups(database, &committed), checkpoints).await;
-    }
-
-    async fn commit_groups(&self, database: &Database, committed: &Notify) {
         let (mut waiting, mut group) = (self.waiting.lock().await, Group::default());
         loop {
             while group.new_rows < GROUP_ROWS {
@@ -146,11 +128,7 @@ impl TextWriter {
                 let Some(job) = job else { break };
                 group.add(job, Instant::now());
             }
-            let has_rows = group.new_rows > 0;
             Box::pin(group.commit(database, Instant::now())).await;
-            if has_rows {
-                committed.notify_one();
-            }
         }
     }
 }
@@ -201,9 +179,8 @@ impl Group {
             ..
         } = take(self);
         let may_wait = !has_urgent_outcome && changes.executions.len() < GROUP_ROWS;
-        if may_wait && let Some(due) = outcomes_due.filter(|due| *due > now) {
-            // Right after a commit its payments are in the cluster, so outcomes hold up nobody.
-            self.outcomes_due = Some(if due > now + OUTCOME_DELAY / 2 { due } else { now });
+        if may_wait && outcomes_due > Some(now) {
+            self.outcomes_due = outcomes_due;
             self.changes.executions = take(&mut changes.executions);
         }
         let result =
@@ -329,19 +306,6 @@ mod tests {
             let rest = if count < GATHER_CALLERS_MAX { 2 * took } else { Duration::ZERO };
             assert_eq!(group.due(now), Some(now + rest));
         }
-    }
-
-    #[tokio::test]
-    async fn an_early_checkpoint_needs_a_long_log_and_runs_beside_a_writer() {
-        let directory = tempfile::tempdir().unwrap();
-        let database = Database::of_directory(directory.path()).unwrap();
-        let _writer = database.begin().await.unwrap();
-        let size = || database.location().sqlite_file().metadata().unwrap().len();
-        let before = size();
-        database.checkpoint_from(EARLY_CHECKPOINT_PAGES).await.unwrap();
-        assert_eq!(size(), before);
-        database.checkpoint_from(1).await.unwrap();
-        assert!(size() > before);
     }
 
     #[tokio::test]
