@@ -179,6 +179,8 @@ impl Gateway {
 fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
     tasks.spawn(async move { own.chains.run(&own.client).map(drop).await });
+    let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
+    tasks.spawn(async move { own.joiner.probe_distance(&own.client).await });
     let own = Arc::clone(api);
     tasks.spawn(async move { own.names.merchants.follow(&own.client).await });
     tasks.spawn(clearing::watch::run(Arc::clone(api)).map(drop));

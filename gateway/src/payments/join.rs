@@ -11,14 +11,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tributary_client::{
     ChainId, Client, ItemError, ItemFailure, OnNoHeadroom, OutcomeCode, Request, ResultWithCause,
 };
 use tributary_database::texts::Commit;
 
 pub use self::groups::Arrival;
-use self::groups::{Groups, Ticket};
+use self::groups::{CHAINS_PER_LIMIT, Groups, ROUND_LATENCY_MAX, Ticket};
+use crate::limits::OLD_CHAIN_READ_INTERVAL;
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// After one quick read, a cluster counts as nearby for this long.
+const NEARBY_TIME: Duration = Duration::from_secs(600);
 
 /// Collects payments into groups, and submits those.
 #[derive(Clone, Default)]
@@ -47,6 +52,26 @@ impl Joiner {
                 let last = "the gateway stops".to_owned();
                 Err(ItemError::Unanswered { attempts: 1, last, may_have_executed: true }.into())
             })
+        }
+    }
+
+    /// Times reads, because the latency of payments cannot tell many busy chains from distant ones.
+    pub async fn probe_distance(&self, client: &Client) {
+        let mut nearby_until = None;
+        for turn in 0_usize.. {
+            let (chains, began, mut pause) = (client.chain_ids(), Instant::now(), PROBE_INTERVAL);
+            let user_chains = u32::try_from(chains.len() - 1).unwrap_or(u32::MAX);
+            if user_chains > CHAINS_PER_LIMIT {
+                let read = client.event_cursor(Some(chains[turn % chains.len()]), None);
+                // `ChainWatch` reports a chain that does not answer.
+                if Box::pin(read).await.is_err() {
+                    pause = OLD_CHAIN_READ_INTERVAL;
+                } else if began.elapsed() <= ROUND_LATENCY_MAX {
+                    nearby_until = Some(began + NEARBY_TIME);
+                }
+            }
+            self.groups().nearby_chains = if nearby_until > Some(began) { user_chains } else { 0 };
+            sleep(pause).await;
         }
     }
 

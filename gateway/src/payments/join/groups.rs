@@ -14,7 +14,9 @@ use crate::limits::{JOIN_ABOVE, JOIN_TIME_EACH, JOIN_TIME_MAX};
 /// A group waits at most so many of the cluster's quickest answers for its round.
 const WAIT_LATENCIES: u32 = 3;
 /// A slower cluster is probably distant. Its router pipelines batches, which rounds would prevent.
-const ROUND_LATENCY_MAX: Duration = Duration::from_millis(8);
+pub const ROUND_LATENCY_MAX: Duration = Duration::from_millis(8);
+/// A round of many chains is slow even nearby. Its time limits count once for every so many chains.
+pub const CHAINS_PER_LIMIT: u32 = 3;
 /// Bounds the wait for the last payment of a database commit, whose caller may have left.
 const BURST_TIME_MAX: Duration = Duration::from_millis(3);
 
@@ -36,6 +38,8 @@ pub struct Groups<K, T> {
     expected_until: Option<Instant>,
     /// About the shortest of the recent latencies.
     latency: Option<Duration>,
+    /// The number of user chains, or 0 unless the cluster is known to be nearby.
+    pub nearby_chains: u32,
 }
 
 struct Group<K, T> {
@@ -56,7 +60,7 @@ pub struct Ticket {
 impl<K, T> Default for Groups<K, T> {
     fn default() -> Self {
         let (open, in_round, in_flight, expected, expected_until, latency) = Default::default();
-        Self { open, in_round, in_flight, expected, expected_until, latency }
+        Self { open, in_round, in_flight, expected, expected_until, latency, nearby_chains: 0 }
     }
 }
 
@@ -135,8 +139,11 @@ impl<K: PartialEq, T> Groups<K, T> {
 
     fn wait_max(&self) -> Duration {
         let callers = u32::try_from(self.callers()).unwrap_or(u32::MAX);
-        let latency = self.latency.filter(|it| *it <= ROUND_LATENCY_MAX).unwrap_or_default();
-        (latency * WAIT_LATENCIES + JOIN_TIME_EACH * callers).min(JOIN_TIME_MAX)
+        let scale = self.nearby_chains.div_ceil(CHAINS_PER_LIMIT).max(1);
+        let latency =
+            self.latency.filter(|it| *it <= ROUND_LATENCY_MAX * scale).unwrap_or_default();
+        let for_callers = (JOIN_TIME_EACH * callers).min(JOIN_TIME_MAX);
+        (latency * WAIT_LATENCIES + for_callers).min(JOIN_TIME_MAX * scale)
     }
 }
 
@@ -193,8 +200,9 @@ mod tests {
 
     #[test]
     fn nobody_waits_long_for_callers_that_left_or_for_a_distant_cluster() {
-        let next = |took, pause| {
-            let (mut groups, start) = (Groups::default(), Instant::now());
+        let next = |took, pause, nearby_chains| {
+            let (mut groups, start) =
+                (Groups { nearby_chains, ..Groups::default() }, Instant::now());
             (0..10).for_each(|_| drop(groups.add(0, (), Arrival::Alone, start)));
             let members = groups.take(&0).len();
             groups.leave_round();
@@ -202,8 +210,12 @@ mod tests {
             let mut ticket = groups.add(0, (), Arrival::Alone, start + took + pause).unwrap();
             ticket.released.try_recv().is_err().then_some(ticket.wait_max)
         };
-        assert_eq!(next(LATENCY, Duration::ZERO), Some(3 * LATENCY + 10 * JOIN_TIME_EACH));
-        assert_eq!(next(LATENCY, 4 * LATENCY), None);
-        assert_eq!(next(40 * LATENCY, Duration::ZERO), Some(10 * JOIN_TIME_EACH));
+        assert_eq!(next(LATENCY, Duration::ZERO, 16), Some(3 * LATENCY + 10 * JOIN_TIME_EACH));
+        assert_eq!(next(LATENCY, 4 * LATENCY, 0), None);
+        assert_eq!(next(30 * LATENCY, Duration::ZERO, 0), Some(10 * JOIN_TIME_EACH));
+        assert_eq!(
+            next(30 * LATENCY, Duration::ZERO, 16),
+            Some(90 * LATENCY + 10 * JOIN_TIME_EACH)
+        );
     }
 }
