@@ -179,7 +179,7 @@ impl Gateway {
 fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
     tasks.spawn(async move { own.chains.run(&own.client).map(drop).await });
-    let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
+    let own = Arc::clone(api);
     tasks.spawn(async move { own.joiner.probe_distance(&own.client).await });
     let own = Arc::clone(api);
     tasks.spawn(async move { own.names.merchants.follow(&own.client).await });

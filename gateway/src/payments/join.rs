@@ -62,7 +62,7 @@ impl Joiner {
             let (chains, began, mut pause) = (client.chain_ids(), Instant::now(), PROBE_INTERVAL);
             let user_chains = u32::try_from(chains.len() - 1).unwrap_or(u32::MAX);
             if user_chains > CHAINS_PER_LIMIT {
-                let read = client.event_cursor(Some(chains[turn % chains.len()]), None);
+                let read = client.epochs(chains[turn % chains.len()]);
                 // `ChainWatch` reports a chain that does not answer.
                 if Box::pin(read).await.is_err() {
                     pause = OLD_CHAIN_READ_INTERVAL;
