@@ -22,6 +22,7 @@ use metrics::Gauge;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
+use tributary_decisions::pacing::{WINDOW, transfers_by_peer};
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_service::keys;
 use tributary_types::{Hash, InstitutionId, SigningKey};
@@ -188,6 +189,12 @@ impl BatchSender {
         part.must_go_alone(self.takes_terms, self.has_version_8 || !summary.terms.need_version_8)
     }
 
+    /// The most transfers that the part has for one other chain.
+    fn transfers_in(&self, part: &RequestPart) -> usize {
+        let Some(routes) = &self.routes else { return 0 };
+        transfers_by_peer(&part.payments, routes.in_use().table()).into_values().max().unwrap_or(0)
+    }
+
     /// Sends batches until the [`BatchQueue`] is dropped.
     pub async fn run(mut self) {
         let mut left_over = None;
@@ -290,6 +297,7 @@ impl BatchSender {
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the
     /// first part that does not fit.
     async fn fill(&mut self, builder: &mut BatchBuilder, pause_end: Instant) -> Option<QueuedPart> {
+        let mut transfers = self.transfers_in(&builder.joined);
         while builder.has_room() {
             let queued = match self.parts.try_recv() {
                 Ok(queued) => queued,
@@ -297,7 +305,11 @@ impl BatchSender {
                 Err(_) if builder.is_urgent || Instant::now() >= pause_end => return None,
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
-            if !builder.has_room_for(&queued.part, queued.summary) || self.must_go_alone(&queued) {
+            transfers += self.transfers_in(&queued.part);
+            if transfers > WINDOW
+                || !builder.has_room_for(&queued.part, queued.summary)
+                || self.must_go_alone(&queued)
+            {
                 return Some(queued);
             }
             builder.add(queued);

@@ -39,6 +39,7 @@ pub mod detour;
 
 pub mod key_aliases;
 
+pub mod pacing;
 pub mod quotas;
 
 pub mod rights;

@@ -27,6 +27,7 @@ mod handle;
 mod inline_run;
 mod input;
 mod ledger_report;
+mod pacing;
 mod proof;
 mod published;
 mod pulse;

@@ -69,6 +69,20 @@ impl Fill {
 }
 
 impl Ledger {
+    /// Each peer that owes answers, with the count of those transfers and the number of its last message.
+    #[must_use]
+    pub fn unanswered_transfers(&self) -> Vec<(ChainId, usize, u64)> {
+        match &self.chain_state {
+            ChainState::User(user) if user.transfers.count() > 0 => self
+                .channel_status()
+                .iter()
+                .map(|it| (it.peer, user.transfers.unanswered(it.peer), it.received))
+                .filter(|(_, count, _)| *count > 0)
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// What a block at `now` would find. An idle chain still stores keys that have ended, but its
     /// next block forgets them first.
     #[must_use]

@@ -19,10 +19,13 @@
 //!
 //! [`ItemError::Unanswered`]: crate::ItemError::Unanswered
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::TermsOfAll;
+use tributary_decisions::pacing::{WINDOW, channel_of};
 use tributary_decisions::sdk::headroom::{HeadroomWait, Next, OnNoHeadroom};
 use tributary_decisions::sdk::undecided::{
     ItemError, ItemFailure, ItemResult, ResultWithCause, RoundFailure, Undecided, without_causes,
@@ -120,11 +123,27 @@ impl Client {
         let encoded = |round: &[usize]| encode_round(requests, round);
         self.submit_rounds(
             times,
-            Some(fitting_together(requests, REQUEST_PAYMENTS_MAX)),
+            Some(
+                fitting_together(requests, REQUEST_PAYMENTS_MAX)
+                    .min(self.fitting_channels(requests)),
+            ),
             encoded,
             |index| Some(*requests[index].parts().0),
             Undecided::finish_with_causes,
         )
+    }
+
+    /// How many of these requests may go together, so that their transfers fit each channel's window.
+    pub(super) fn fitting_channels(&self, requests: &[impl Submittable]) -> usize {
+        let mut counts = BTreeMap::<_, usize>::new();
+        if requests.len() > WINDOW {
+            let routes = &self.known_shape().routes;
+            let payments = requests.iter().map(|it| it.parts().0);
+            for channel in payments.filter_map(|it| channel_of(it.debit, it.credit, routes)) {
+                *counts.entry(channel).or_default() += 1;
+            }
+        }
+        if counts.values().any(|count| *count > WINDOW) { WINDOW } else { usize::MAX }
     }
 
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time

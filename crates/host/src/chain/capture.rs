@@ -4,19 +4,50 @@
 //! copied when the header is executed. If several blocks are executed at once, only the
 //! leaves of the last one are copied: one certified header of them suffices.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::Ledger;
 use tributary_ledger::outgoing::ChannelProofs;
-use tributary_types::BlockHeight;
+use tributary_types::{BlockHeight, ChainId};
 
 use super::published::CertifiedView;
 
 /// Executed heights that wait for their certificates. Beyond that the oldest are dropped,
 /// and the chain delivers from later headers. Votes are kept as long, and slow devices need that.
 pub const CAPTURES_MAX: usize = 1_024;
+
+/// Certified headers that are kept for channels with a backlog.
+const RECENT_VIEWS_MAX: usize = 64;
+
+/// The last certified headers that changed a channel, oldest first. All have the same validators,
+/// because a peer refuses a set that it knows to be replaced.
+#[derive(Debug, Default)]
+pub struct RecentViews(Mutex<VecDeque<Arc<CertifiedView>>>);
+
+impl RecentViews {
+    pub fn add(&self, view: &Arc<CertifiedView>) {
+        let mut views = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        views.retain(|it| it.header.validator_set == view.header.validator_set);
+        if views.back().is_none_or(|last| !Arc::ptr_eq(&last.leaves, &view.leaves)) {
+            views.push_back(Arc::clone(view));
+        }
+        if views.len() > RECENT_VIEWS_MAX {
+            views.pop_front();
+        }
+    }
+
+    /// The oldest that certifies the message to `peer` with this number.
+    #[must_use]
+    pub fn oldest_with(&self, peer: ChainId, sequence: u64) -> Option<Arc<CertifiedView>> {
+        let views = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        views
+            .iter()
+            .find(|it| it.leaves.leaf(peer).is_some_and(|leaf| leaf.sent_sequence >= sequence))
+            .cloned()
+    }
+}
 
 /// Leaves of headers that are not certified yet.
 #[derive(Debug, Default)]

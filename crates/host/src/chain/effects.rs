@@ -171,6 +171,7 @@ impl ChainDriver {
         self.captures.capture(self.replica.ledger());
         self.note_validators();
         self.metrics.executed(self.replica.ledger(), &block);
+        self.outputs.published.pacer.follow(self.replica.ledger());
         self.outputs.published.quotas.count_block(self.replica.ledger(), &block);
         let reader = self.outputs.reader.clone();
         reader.block_is_executed(block.clone());
@@ -191,6 +192,9 @@ impl ChainDriver {
     /// wait for a certificate are woken all the same.
     fn publish_certified(&mut self, header: &Header, certificate: &Certificate) {
         let view = self.captures.certify(header, certificate).map(Arc::new);
+        if let Some(view) = &view {
+            self.outputs.published.recent_views.add(view);
+        }
         self.outputs.certified.send_modify(|current| {
             let known = current.as_ref().map(|current| current.header.height);
             if view.is_some() && known.is_none_or(|known| known < header.height) {

@@ -17,7 +17,9 @@ use tributary_types::TimeMs;
 use tributary_wire::witness::Committee;
 
 use super::ProofCapture;
+use super::capture::RecentViews;
 use super::engine_report::EngineReport;
+use super::pacing::Pacer;
 use super::pulse::Pulse;
 use super::quotas::SharedQuotas;
 
@@ -42,6 +44,8 @@ pub struct Published {
     /// The last reason why the awaited epoch has not begun.
     epoch_obstacle: Mutex<Option<String>>,
     pub quotas: SharedQuotas,
+    pub pacer: Pacer,
+    pub recent_views: RecentViews,
 }
 
 /// What the HF chain proves to all processes, as of its last change.
@@ -202,7 +206,7 @@ impl Published {
     }
 }
 
-/// The newest certified header with its channel leaves: everything of a delivery except the
+/// A certified header with its channel leaves: everything of a delivery except the
 /// messages.
 #[derive(Debug, Clone)]
 pub struct CertifiedView {

@@ -1,6 +1,6 @@
 //! Outgoing messages of a chain: the relays' long poll.
 //!
-//! Any replica of the sending chain answers, from its newest certified header. The messages come
+//! Any replica of the sending chain answers, from a recent certified header. The messages come
 //! from the current outbox. The header says which of them it commits to.
 
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::Delivery;
-use tributary_chain::channel::{DELIVERY_BYTES_MAX, OutboxSlice};
+use tributary_chain::channel::{DELIVERY_BYTES_MAX, DELIVERY_MESSAGES_MAX, OutboxSlice};
 use tributary_ledger::limits::CHAINS_MAX;
 use tributary_transport::Identity;
 use tributary_types::{ChainId, Encode as _};
@@ -136,6 +136,10 @@ async fn delivery(
     view: &CertifiedView,
     known: ChannelCursor,
 ) -> Result<Option<Delivery>, NodeError> {
+    // A delivery has a hash for each further message of its header, so a backlog takes an older one.
+    let last = known.after.saturating_add(DELIVERY_MESSAGES_MAX as u64);
+    let older = chain.published.recent_views.oldest_with(known.peer, last);
+    let view = older.as_deref().unwrap_or(view);
     let Some(leaf) = view.leaves.leaf(known.peer) else { return Ok(None) };
     let through = leaf.sent_sequence;
     let slice = if through > known.after {

@@ -1,5 +1,5 @@
 //! Admission of batches. The quota is applied here, and then the signatures are verified, off the
-//! chain's thread. The ledger checks everything else.
+//! chain's thread. Transfers to other chains then wait for room. The ledger checks everything else.
 //!
 //! A wrong batch signature refuses the whole batch. A wrong owner signature concerns only one
 //! payment: the batch executes, and that payment's receipt reports it.
@@ -83,7 +83,16 @@ impl Admission {
         };
         let batch = self.verify(batch, owners).await?;
         let keyed = keyed_items(&batch);
+        let room = match turn {
+            Turn::After(_) => chain.published.pacer.admit(&batch).await.inspect_err(|error| {
+                measure::overloaded(chain.chain);
+                give_back(error);
+            })?,
+            // Another validator may have proposed it already.
+            Turn::Watched(_) => None,
+        };
         let submitted = chain.submit(batch, turn, received).await.inspect_err(give_back)?;
+        drop(room);
         let reused = self.duplicates.compare(chain, &submitted, &keyed).await?;
         Ok((submitted, reused))
     }
