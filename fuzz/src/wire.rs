@@ -323,6 +323,7 @@ fn queries() -> Vec<Query> {
         Query::ProveDocument(id),
         Query::ProveExchange(id),
         Query::RefundedExchange(id),
+        Query::SlotCounts { from: <_>::default(), before: <_>::default() },
         Query::Clearing(tributary_ledger::clearing::ClearingQuery::Schemes),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {

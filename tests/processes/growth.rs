@@ -3,6 +3,7 @@
 mod balance;
 mod drains;
 mod import;
+mod long;
 mod placement;
 mod validators;
 

@@ -307,7 +307,7 @@ pub use tributary_wire::blocks::{
 };
 pub use tributary_wire::history::{HistoryTotals, MovementKind};
 pub use tributary_wire::query::{
-    EngineStatus, HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus,
+    EngineStatus, HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus, SlotCounts,
 };
 pub use tributary_wire::receipts::NotFinal;
 pub use tributary_wire::router::{Outcome, SentBatch};

@@ -113,6 +113,10 @@ impl Reader {
                     None => Ok(()),
                 }
             }
+            Readers::Institutions => match self {
+                Self::Unrestricted | Self::Institution(_) => Ok(()),
+                Self::Merchant(_) | Self::Public => Err("what is only for institutions".to_owned()),
+            },
             // `narrow` decides, or the node filters a list before it cuts it into pages.
             Readers::Concerned => Ok(()),
             Readers::All => Ok(()),
@@ -224,6 +228,7 @@ impl Reader {
             | AnswerValue::Key(_)
             | AnswerValue::Keys(_)
             | AnswerValue::RefundedExchange(_)
+            | AnswerValue::SlotCounts(_)
             | AnswerValue::VoidedHolds(_)
             | AnswerValue::MerchantProfiles(_)
             | AnswerValue::Withheld => true,
@@ -358,6 +363,11 @@ mod tests {
             (Query::Proxy(merchant), "yyy-yy", "y-y--y"),
             (Query::Totals { merchant, times: vec![], last: <_>::default() }, "yyy-yy", "y-y--y"),
             (Query::AccountIds(vec![merchant, payer]), "yy--yy", "y----y"),
+            (
+                Query::SlotCounts { from: <_>::default(), before: <_>::default() },
+                "yy--yy",
+                "yy---y",
+            ),
             (Query::Channels, "yyyyyy", "yyyyyy"),
         ] {
             let under = |rules| allowed(|reader| reader.under_rules(rules).check(&query).is_ok());

@@ -8,34 +8,99 @@ use tributary_types::{ChainId, Slot, SlotRange};
 
 use crate::table::RouteTable;
 
-/// `receiver` takes slots from the fullest of `givers`, until it has about as many.
+/// The slots of a placement rule: the first and the last of each range.
+pub type RuleSlots = Vec<(Slot, Slot)>;
+
+/// For each slot, whether it may go to this chain. A rule's slots stay on the chains that have some
+/// of them.
+#[must_use]
+pub fn allowed_on(table: &RouteTable, rules: &[RuleSlots], chain: ChainId) -> Vec<bool> {
+    let own: Vec<_> = table.user_ranges().iter().filter(|range| range.chain == chain).collect();
+    let is_here =
+        |&(first, last): &(Slot, Slot)| own.iter().any(|it| it.first <= last && first <= it.last);
+    let mut allowed = vec![true; usize::from(Slot::COUNT)];
+    for (first, last) in rules.iter().filter(|rule| !rule.iter().any(is_here)).flatten() {
+        allowed[usize::from(first.get())..=usize::from(last.get())].fill(false);
+    }
+    allowed
+}
+
+/// [`share_under`] no placement rules.
 #[must_use]
 pub fn share(table: &RouteTable, givers: &[ChainId], receiver: ChainId) -> Vec<SlotRange> {
-    let mut owned: BTreeMap<_, _> = givers.iter().map(|it| (*it, slots_of(table, *it))).collect();
-    owned.remove(&receiver);
+    share_under(table, &[], givers, receiver)
+}
+
+/// `receiver` takes slots from the fullest of `givers`, until it has about as many or the rules allow
+/// no more.
+#[must_use]
+pub fn share_under(
+    table: &RouteTable,
+    rules: &[RuleSlots],
+    givers: &[ChainId],
+    receiver: ChainId,
+) -> Vec<SlotRange> {
+    let allowed = allowed_on(table, rules, receiver);
+    let mut offers = BTreeMap::<ChainId, (usize, Vec<Slot>)>::new();
+    for giver in givers.iter().filter(|chain| **chain != receiver) {
+        let slots = slots_of(table, *giver);
+        // A chain without its lowest slot would seem partly drained.
+        let movable = slots.iter().skip(1).filter(|slot| allowed[usize::from(slot.get())]);
+        offers.insert(*giver, (slots.len(), movable.copied().collect()));
+    }
     let (before, mut taken) = (slots_of(table, receiver).len(), Vec::new());
-    while let Some(fullest) = owned.values_mut().max_by_key(|slots| slots.len())
-        && fullest.len() > before + taken.len() + 1
+    while let Some((count, movable)) =
+        offers.values_mut().filter(|it| !it.1.is_empty()).max_by_key(|it| it.0)
+        && *count > before + taken.len() + 1
     {
-        taken.extend(fullest.pop());
+        *count -= 1;
+        taken.extend(movable.pop());
     }
     taken.sort_unstable();
     SlotRange::join(taken.into_iter().map(|slot| (slot, receiver)))
 }
 
-/// The emptiest of `receivers` take all slots of `giver`. `None` if there is no other chain.
+/// [`drain_under`] no placement rules.
 #[must_use]
 pub fn drain(table: &RouteTable, giver: ChainId, receivers: &[ChainId]) -> Option<Vec<SlotRange>> {
+    drain_under(table, &[], giver, receivers)
+}
+
+/// The emptiest of `receivers` take all slots of `giver`. `None` if there is no other chain.
+///
+/// A slot leaves the chains of its rules only if they allow none of `receivers`.
+#[must_use]
+pub fn drain_under(
+    table: &RouteTable,
+    rules: &[RuleSlots],
+    giver: ChainId,
+    receivers: &[ChainId],
+) -> Option<Vec<SlotRange>> {
     let others = receivers.iter().filter(|chain| **chain != giver);
     let mut counts: BTreeMap<_, _> = others.map(|it| (*it, slots_of(table, *it).len())).collect();
-    let (slots, mut owners) = (slots_of(table, giver), Vec::new());
-    for _ in &slots {
-        let (chain, count) = counts.iter_mut().max_by_key(|(_, count)| Reverse(**count))?;
-        *count += 1;
-        owners.push(*chain);
+    let allowed: Vec<_> = counts.keys().map(|it| (*it, allowed_on(table, rules, *it))).collect();
+    // The slots with the fewest choices come first, so that the others can even the chains out.
+    let mut groups = BTreeMap::<(usize, Vec<ChainId>), Vec<Slot>>::new();
+    for slot in slots_of(table, giver) {
+        let fitting = allowed.iter().filter(|it| it.1[usize::from(slot.get())]);
+        let mut choices: Vec<ChainId> = fitting.map(|it| it.0).collect();
+        if choices.is_empty() {
+            choices.extend(counts.keys());
+        }
+        groups.entry((choices.len(), choices)).or_default().push(slot);
     }
-    owners.sort_unstable();
-    Some(SlotRange::join(slots.into_iter().zip(owners)))
+    let mut moved = BTreeMap::<Slot, ChainId>::new();
+    for ((_, choices), slots) in groups {
+        let mut owners = Vec::new();
+        for _ in &slots {
+            let chain = *choices.iter().max_by_key(|chain| Reverse(counts[*chain]))?;
+            *counts.entry(chain).or_default() += 1;
+            owners.push(chain);
+        }
+        owners.sort_unstable();
+        moved.extend(slots.into_iter().zip(owners));
+    }
+    Some(SlotRange::join(moved))
 }
 
 /// Whether a chain has lost the first of the slots that it had `before`, and still has the last one.
@@ -81,6 +146,26 @@ mod tests {
         assert_eq!(counts(&drained), [5_461, 0, 5_462, 5_461]);
         assert_eq!(drain(&drained, two, &CHAINS), Some(Vec::new()));
         assert_eq!(drain(&split, two, &[two]), None);
+    }
+
+    #[test]
+    fn the_slots_of_a_rule_stay_on_its_chains_unless_the_last_is_drained() {
+        let [one, _, _, five] = CHAINS;
+        let table = RouteTable::even(1, &CHAINS[..3], ChainId::new(4)).unwrap();
+        let rule = |first, last| [vec![(Slot::new(first).unwrap(), Slot::new(last).unwrap())]];
+        let rules = rule(10, 5_460);
+        let shared = table.with(&share_under(&table, &rules, &CHAINS, five)).unwrap();
+        assert_eq!(counts(&shared), [5_452, 3_644, 3_644, 3_644]);
+        assert_eq!(share_under(&shared, &rules, &CHAINS, five), []);
+        assert!(!seems_partly_drained(&table, &shared, one));
+        assert_eq!(share_under(&table, &rule(0, 16_383), &CHAINS, five), []);
+
+        let drained = |last| {
+            let ranges = drain_under(&table, &rule(0, last), one, &CHAINS[..3]).unwrap();
+            counts(&table.with(&ranges).unwrap())
+        };
+        assert_eq!(drained(5_461), [0, 10_922, 5_462, 0]);
+        assert_eq!(drained(5_460), [0, 8_192, 8_192, 0]);
     }
 
     #[test]

@@ -3,6 +3,8 @@
 
 mod info;
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use tributary_chain::evidence::DoubleSignature;
 use tributary_chain::merkle::RangePath;
@@ -22,10 +24,11 @@ use tributary_ledger::{
     KeyScope, MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus,
     ValidatorsView,
 };
+use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, AccountName, AssetId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId,
-    Position, Receipt, SlotRange, TimeMs,
+    Position, Receipt, Slot, SlotRange, TimeMs,
 };
 
 pub use self::info::{Chains, Check, QueryInfo, Readers};
@@ -206,6 +209,11 @@ pub enum Query {
     ProveTopology,
     /// The id of the exchange that the exchange with this id refunds, on the chain that accepted the refund.
     RefundedExchange(PaymentId),
+    /// How many events of all institutions each slot has in these blocks, or in the first of them.
+    SlotCounts {
+        from: BlockHeight,
+        before: BlockHeight,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -292,6 +300,23 @@ pub enum AnswerValue {
     ExchangeProof(Option<Box<ExchangeProof>>),
     TopologyProof(Option<Box<TopologyProof>>),
     RefundedExchange(Option<PaymentId>),
+    SlotCounts(SlotCounts),
+}
+
+/// The number of events in some blocks, by the slot of the account that routes each payment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlotCounts {
+    /// `None` stands for payments without a customer.
+    pub counts: BTreeMap<Option<Slot>, u32>,
+    /// The first position that was not counted.
+    pub end: Position,
+}
+
+impl SlotCounts {
+    pub fn add(&mut self, payment: &Payment) {
+        let account = routing_account(payment.debit, payment.credit);
+        *self.counts.entry(account.slot().filter(|_| account.is_user())).or_default() += 1;
+    }
 }
 
 /// One page of events.

@@ -65,6 +65,19 @@ async fn rules_place_new_accounts_and_every_name_keeps_its_account() {
 }
 
 #[test]
+fn plans_leave_the_slots_of_a_rule_alone_and_explicit_moves_warn() {
+    let cluster = Cluster::up(SMALL);
+    let (stay, warning) =
+        ("placement rules stay", "warning: slots of placement rule 1 go to chain 4");
+    cluster.says("placement add --purpose payroll --chains 1", 0, &[]);
+    cluster.says("chain add --take-share", 0, &[stay, "1 active 8192 0-8191", "4 active 4096"]);
+    cluster.says("chain split 1 --into 4", 0, &[stay, "1 active 8192 0-8191"]);
+    cluster.says("chain drain 1 --dry-run", 0, &[warning]);
+    cluster.says("chain move --slots 8191 --to 4", 0, &[warning, "4 active 4097"]);
+    cluster.says("chain drain 1 --dry-run", 0, &["0-8190 8191 1 4"]);
+}
+
+#[test]
 fn an_import_follows_the_rules_and_pays_nothing_again_after_they_end() {
     let (cluster, files) = (Cluster::up(SMALL), scratch());
     let data = sample_rows(files.path(), 300);

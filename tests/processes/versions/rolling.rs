@@ -32,8 +32,11 @@ fn routers_and_relays_then_bft_validators_of_the_third_release_are_upgraded() {
     let options = ["--chains", "2", "--relays", "1", "--engine", "bft"];
     let Some(mixed) = MixedCluster::up(THIRD, &options) else { return };
     let load = Load::start(mixed.cluster.path(), &mixed.released, &mixed.today);
+    // These nodes refuse a poll for several channels, so the only relay must poll each by itself.
     mixed.upgrade(&["router-1", "relay-1"]);
     load.wait_for_payments();
+    // They do not count payments by slot either.
+    mixed.cluster.says("chain balance --dry-run --tolerance 1000", 0, &["Nothing needs to move"]);
     // After the second machine, every quorum has validators of both versions.
     for machine in MACHINES.iter().chain(&[["shard-4", "hf-4"]]) {
         mixed.upgrade_drained(machine);

@@ -44,7 +44,8 @@ pub struct AddArguments {
     /// Running machines that host it beside their other chains, one validator each.
     #[arg(long, value_name = "MACHINES", value_delimiter = ',', conflicts_with_all = ["nodes", "validators"])]
     on: Vec<String>,
-    /// On a local cluster, or with --on: then move slots from the fullest chains, until the new one has as many.
+    /// On a local cluster, or with --on: then move slots from the fullest chains, until the new one has as many. The slots of
+    /// placement rules stay.
     #[arg(long)]
     take_share: bool,
     #[command(flatten)]
@@ -82,9 +83,11 @@ pub async fn run(
     if arguments.options.dry_run {
         let with = if engine.is_raft() { "" } else { " Engine: bft." };
         tell(&format!("Chain {id} would join. Validators: {count}.{with}"));
-        let plan = || Wanted::Share(id).plan(&shape, &client.genesis().routes, &Drains::read(root));
-        let ranges = arguments.take_share.then(plan).transpose()?;
-        return moves::show_plan(client, root, &shape, &ranges.unwrap_or_default(), format).await;
+        let ranges = match arguments.take_share {
+            true => Wanted::Share(id).plan(client, &shape, &Drains::read(root)).await?,
+            false => Vec::new(),
+        };
+        return moves::show_plan(client, root, &shape, &ranges, format).await;
     }
     let keys = match &local {
         Some(local) => {

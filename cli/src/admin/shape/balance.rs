@@ -62,7 +62,7 @@ pub async fn run(
     // Slots may have moved during the measurement.
     let shape = read(client).await?.value;
     let mut drains = Drains::read(root);
-    let problem = problem(client, &drains, &shape, &measured, arguments, now).await?;
+    let problem = problem(client, &drains, &shape, &measured, arguments).await?;
     let ranges = problem.plan();
     let after = problem.table.with(&ranges)?;
     let show = || show(&problem, &measured, &ranges, &after, *over, format);
@@ -115,7 +115,6 @@ async fn problem(
     shape: &ShapeView,
     measured: &Measurements,
     arguments: &BalanceArguments,
-    now: TimeMs,
 ) -> Result<Problem> {
     let table = moves::future_table(shape)?;
     let (owners, mut chains) = (table.user_chains(), Vec::new());
@@ -140,14 +139,12 @@ async fn problem(
     }
     let (seconds, mut load) = (arguments.over.as_secs_f64(), Load::none());
     measured.iter().for_each(|(chain, it)| it.add_to(&mut load, *chain, seconds));
-    let mut entries = placement::proved(client).await?.placement;
-    entries.retain(|it| !it.is_ended && it.rule.until.is_none_or(|until| now < until));
     Ok(Problem {
         table,
         load,
         chains,
         moving: shape.moves.iter().flat_map(|open| open.ranges.clone()).collect(),
-        rules: entries.into_iter().map(|entry| entry.rule.slots).collect(),
+        rules: placement::binding_rules(client).await?.into_values().collect(),
         tolerance: f64::from(arguments.tolerance) / 100.0,
         idle_below: f64::from(arguments.idle_below).max(OUTCOMES_MIN / seconds),
     })
@@ -162,10 +159,10 @@ fn check_seen(problem: &Problem, measured: &Measurements) -> Result<()> {
     let hot = hot_chains(problem, &problem.table);
     match measured.iter().find(|(chain, it)| hot.contains(chain) && !it.tells_slots()) {
         Some((chain, measurement)) => bail!(
-            "chain {chain} is hot, but the payments that this certificate may read are only {:.0} % \
-             of its load, and a plan needs {:.0} %. Nothing was ordered. The rest are other \
-             institutions' payments, operations, repetitions and arriving transfers. `chains split \
-             {chain} --into CHAIN` moves slots by their number",
+            "chain {chain} is hot, but the counted payments are only {:.0} % of its load, and a plan \
+             needs {:.0} %. Nothing was ordered. The rest are operations, repetitions and arriving \
+             transfers, and with nodes or routers up to release 0.3 other institutions' payments. \
+             `chains split {chain} --into CHAIN` moves slots by their number",
             (measurement.seen_share() * 100.0).floor(),
             SEEN_SHARE_MIN * 100.0
         ),
@@ -234,7 +231,7 @@ fn show(
     let source = if measured.values().any(|it| it.is_sample) { "a sample of" } else { "all" };
     tell(&format!(
         "Loads are outcomes per second in the last {seconds} s. They are divided among the slots by \
-         {source} the payments that this certificate may read ({} events).",
+         {source} the counted payments ({} events).",
         events.sum::<usize>()
     ));
     let (move_rows, moves) = moves::plan_rows(&problem.table, ranges);

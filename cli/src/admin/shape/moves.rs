@@ -20,6 +20,7 @@ use super::drains::{Drains, Wish, emptied};
 use super::operator_orders::{
     Options, check_first_use, order, read, upgrade_added_chains, user_chains, watch,
 };
+use super::placement;
 use super::stuck::{Stuck, why_frozen, why_never};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
@@ -46,20 +47,31 @@ impl Wanted {
         }
     }
 
-    /// What must be ordered besides the moves under way. `first` is the genesis' table.
-    pub fn plan(
+    /// What must be ordered besides the moves under way.
+    pub async fn plan(
         &self,
+        client: &Client,
         shape: &ShapeView,
-        first: &RouteTable,
         drains: &Drains,
     ) -> Result<Vec<SlotRange>> {
         check_no_aborted_group(shape)?;
-        let future = future_table(shape)?;
-        let owners = future.user_chains();
+        let (first, future) = (&client.genesis().routes, future_table(shape)?);
+        let numbered = placement::binding_rules(client).await?;
+        let rules: Vec<_> = numbered.values().cloned().collect();
+        let share = |givers: &[ChainId], receiver: ChainId| {
+            let ranges = plan::share_under(&future, &rules, givers, receiver);
+            if ranges != plan::share(&future, givers, receiver) {
+                tell(
+                    "The slots of placement rules stay on their chains. `placement list` shows them, \
+                     and `chains move` can move them.",
+                );
+            }
+            ranges
+        };
         let mut remarks = Vec::new();
         let ranges = match self {
-            Self::Share(chain) => plan::share(&future, &owners, *chain),
-            Self::Split { chain, into } => plan::share(&future, &[*chain], *into),
+            Self::Share(chain) => share(&future.user_chains(), *chain),
+            Self::Split { chain, into } => share(&[*chain], *into),
             Self::Slots { slots, to } => {
                 let ranges =
                     slots.iter().map(|&(first, last)| SlotRange { first, last, chain: *to });
@@ -73,7 +85,7 @@ impl Wanted {
                     true => default_receivers(*chain, first, &future, drains),
                     false => (into.clone(), Vec::new()),
                 };
-                plan::drain(&future, *chain, &receivers)
+                plan::drain_under(&future, &rules, *chain, &receivers)
                     .context("no other chain has slots: name one by --into")?
             }
         };
@@ -85,6 +97,7 @@ impl Wanted {
             );
         }
         if !ranges.is_empty() {
+            remarks.extend(placement::warnings(&future, &numbered, &ranges));
             remarks.iter().for_each(|remark| tell(remark));
         }
         Ok(ranges)
@@ -160,7 +173,7 @@ pub async fn run(
     }
     check_first_use(client).await?;
     let mut drains = Drains::read(root);
-    let ranges = wanted.plan(&shape, &client.genesis().routes, &drains)?;
+    let ranges = wanted.plan(client, &shape, &drains).await?;
     check_order(client, &shape, &ranges).await?;
     let future = future_table(&shape)?.with(&ranges)?;
     let changes = shape.routes.misplaced(future.user_ranges());

@@ -2,11 +2,13 @@
 //!
 //! Programs of release 0.1 refuse these requests.
 
+use std::ops::Range;
+
 use tokio::time::Instant;
 use tributary_ledger::proof::BlockProof;
 use tributary_types::{BlockHeight, ChainId, Position};
 use tributary_wire::blocks::{BlockView, BlocksFrom, WantedRows};
-use tributary_wire::query::{AnswerValue, Events, EventsFrom, Query};
+use tributary_wire::query::{AnswerValue, Events, EventsFrom, Query, SlotCounts};
 use tributary_wire::router::{RouterReply, RouterRequest, SentBatch};
 
 use crate::errors::AskError;
@@ -65,6 +67,23 @@ impl Admin<'_> {
         let query = Query::Events { account: None, from: EventsFrom::Position(from), limit };
         let answer = self.client.read_as(chain, query, "events", |value| match value {
             AnswerValue::Events(events) => Some(events),
+            _ => None,
+        });
+        Ok(answer.await?.value)
+    }
+
+    /// How many events of all institutions each slot has in these blocks, or in the first of them.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer. Programs up to release 0.3 refuse the request.
+    pub async fn slot_counts(
+        self,
+        chain: ChainId,
+        heights: Range<BlockHeight>,
+    ) -> Result<SlotCounts, AskError> {
+        let query = Query::SlotCounts { from: heights.start, before: heights.end };
+        let answer = self.client.read_as(chain, query, "counts by slot", |value| match value {
+            AnswerValue::SlotCounts(counts) => Some(counts),
             _ => None,
         });
         Ok(answer.await?.value)

@@ -227,6 +227,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveBlock(_)
         | Query::ReceiptPath { .. }
         | Query::RefundedExchange(_)
+        | Query::SlotCounts { .. }
         | Query::VoidedHolds(_)
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));

@@ -5,7 +5,7 @@ mod refunds;
 
 use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_MAX;
-use tributary_types::{Position, TimeMs};
+use tributary_types::{BlockHeight, Position, TimeMs};
 use tributary_wire::RefusalCause;
 use tributary_wire::history::HistoryEnd;
 use tributary_wire::node::NodeError;
@@ -120,12 +120,12 @@ impl Queries {
                 prove::payment(self, chain, id).await?
             }
             Query::Blocks { from, rows, limit } => {
-                let as_of = newest(chain, query).await?;
-                let blocks = chain.reader.clone();
+                let (as_of, blocks) = (newest(chain, query).await?, chain.reader.clone());
                 let read =
                     move |_: &_| views::page(&blocks, (reader, rows), from, as_of.height, limit);
                 (as_of, AnswerValue::Blocks(self.archive.run(chain, read).await?))
             }
+            Query::SlotCounts { from, before } => self.slot_counts(chain, from, before).await?,
             Query::VoidedHolds(positions) => self.voided_holds(chain, reader, positions).await?,
             Query::ReceiptPath { first, count } => {
                 self.receipts.path(chain, reader, first, count).await?
@@ -171,6 +171,21 @@ impl Queries {
             events::page(&blocks, reader, from, last, limit, window, &|| wanted.is_wanted())
         });
         Ok((as_of, AnswerValue::Events(page.await?)))
+    }
+
+    async fn slot_counts(
+        &self,
+        chain: &ChainHandle,
+        from: BlockHeight,
+        before: BlockHeight,
+    ) -> Result<(AsOf, AnswerValue), NodeError> {
+        let as_of = newest(chain, Query::SlotCounts { from, before }).await?;
+        let (blocks, window) = (chain.reader.clone(), self.window);
+        let before = before.min(as_of.height.next());
+        let counts = self.archive.run(chain, move |wanted| {
+            events::count(&blocks, from, before, window, &|| wanted.is_wanted())
+        });
+        Ok((as_of, AnswerValue::SlotCounts(counts.await?)))
     }
 
     async fn voided_holds(

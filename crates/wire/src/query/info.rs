@@ -32,6 +32,8 @@ pub enum Readers<'a> {
     Concerned,
     /// This institution, and auditors.
     OfInstitution(InstitutionId),
+    /// Every institution, and auditors.
+    Institutions,
 }
 
 /// Which chains have the right answer to a query after slots have moved.
@@ -113,6 +115,7 @@ impl Query {
             | Self::ReceiptPath { .. }
             | Self::RefundedExchange(_)
             | Self::VoidedHolds(_) => (Concerned, Asked),
+            Self::SlotCounts { .. } => (Readers::Institutions, Asked),
             Self::Books | Self::Settlement => (Readers::All, Chains::All),
             Self::Status
             | Self::KnownRules

@@ -1,19 +1,19 @@
 //! Measures the load of a user chain, and of its slots, from the blocks of a past period.
 //!
-//! Every reader learns how many outcomes a block has. Only events name accounts, and a reader gets only
-//! those of its own institution. So the totals come from the blocks, and the events divide them.
+//! The totals come from the blocks, and the nodes' counts of payments by slot divide them. Releases up to
+//! 0.3 do not count, so there the events of the reader's own institution are counted here.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use anyhow::{Context, Result};
 use tributary_client::{
-    BlockHeight, BlockView, BlocksFrom, ChainId, Client, PAGE_BLOCKS_MAX, Position, Slot, TimeMs,
-    WantedRows,
+    BlockHeight, BlockView, BlocksFrom, ChainId, Client, PAGE_BLOCKS_MAX, Position, Slot,
+    SlotCounts, TimeMs, WantedRows,
 };
-use tributary_routing::routing_account;
 
 use super::plan::Load;
+use crate::commands::if_known;
 
 /// A period's blocks are cut into this many parts, and one page of blocks is read from each.
 const PARTS_MAX: u64 = 32;
@@ -27,7 +27,7 @@ pub const SEEN_SHARE_MIN: f64 = 0.6;
 #[derive(Debug, Default)]
 pub struct Measurement {
     pub outcomes: f64,
-    /// The outcomes that the reader sees as events. `None` stands for payments without a customer.
+    /// The outcomes that were counted as events. `None` stands for payments without a customer.
     seen: BTreeMap<Option<Slot>, f64>,
     pub events_read: usize,
     pub is_sample: bool,
@@ -60,25 +60,19 @@ impl Measurement {
     }
 
     /// Adds a part of `length` blocks, of which `blocks` are the first.
-    fn add_part(&mut self, length: u64, blocks: &[BlockView], events: &PartEvents) {
+    fn add_part(&mut self, length: u64, blocks: &[BlockView], events: &SlotCounts) {
         let count = |blocks: &[BlockView]| blocks.iter().map(|it| it.outcomes).sum::<u64>();
         let whole = blocks.partition_point(|it| it.header.height < events.end.height());
         let searched = count(&blocks[..whole]) + u64::from(events.end.index());
         let outcomes = count(blocks) as f64 * length as f64 / blocks.len() as f64;
-        for slot in &events.slots {
-            *self.seen.entry(*slot).or_default() += outcomes / searched.max(1) as f64;
+        for (slot, &number) in &events.counts {
+            *self.seen.entry(*slot).or_default() +=
+                f64::from(number) * outcomes / searched.max(1) as f64;
+            self.events_read += number as usize;
         }
         self.outcomes += outcomes;
-        self.events_read += events.slots.len();
         self.is_sample |= (blocks.len() as u64) < length || searched < count(blocks);
     }
-}
-
-struct PartEvents {
-    /// Of the account that routes each payment.
-    slots: Vec<Option<Slot>>,
-    /// The first position that was not searched.
-    end: Position,
 }
 
 /// From this block time to the newest block.
@@ -94,7 +88,7 @@ pub async fn measure(client: &Client, chain: ChainId, since: TimeMs) -> Result<M
         let limit = u32::try_from(length).unwrap_or(u32::MAX).min(PAGE_BLOCKS_MAX);
         let blocks = read(BlocksFrom::Height(start), limit).await?.value;
         let last = blocks.last().with_context(|| format!("block {start} is missing"))?;
-        let events = read_events(client, chain, start..last.header.height.next(), pages).await?;
+        let events = count_events(client, chain, start..last.header.height.next(), pages).await?;
         measurement.add_part(length, &blocks, &events);
     }
     Ok(measurement)
@@ -107,20 +101,22 @@ fn parts(heights: Range<u64>) -> Vec<Range<u64>> {
     (0..count).map(|part| start(part)..start(part + 1)).collect()
 }
 
-async fn read_events(
+async fn count_events(
     client: &Client,
     chain: ChainId,
     heights: Range<BlockHeight>,
     pages: u64,
-) -> Result<PartEvents> {
+) -> Result<SlotCounts> {
+    if let Some(counts) = if_known(client.admin().slot_counts(chain, heights.clone()).await)? {
+        return Ok(counts);
+    }
     let start_of = |height| Position::new(height, 0).context("the height is too large");
     let end = start_of(heights.end)?;
-    let mut events = PartEvents { slots: Vec::new(), end: start_of(heights.start)? };
+    let mut events = SlotCounts { counts: BTreeMap::new(), end: start_of(heights.start)? };
     for _ in 0..pages {
         let page = client.admin().events_at(chain, events.end, EVENTS_PER_PAGE).await?;
         for entry in page.entries.iter().take_while(|entry| entry.position < end) {
-            let account = routing_account(entry.payment.debit, entry.payment.credit);
-            events.slots.push(account.slot().filter(|_| account.is_user()));
+            events.add(&entry.payment);
         }
         events.end = page.next.min(end);
         if events.end == end {

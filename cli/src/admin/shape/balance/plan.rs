@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use tributary_client::{ChainId, Slot, SlotRange};
 use tributary_routing::RouteTable;
+use tributary_routing::plan::{RuleSlots, allowed_on};
 
 pub const SLOTS: usize = Slot::COUNT as usize;
 /// Most moves of one plan. Each adds at most two ranges to the route table.
@@ -48,7 +49,7 @@ pub struct Problem {
     /// The slots of the moves under way.
     pub moving: Vec<SlotRange>,
     /// The slots of each placement rule. They stay on the chains that have some of them.
-    pub rules: Vec<Vec<(Slot, Slot)>>,
+    pub rules: Vec<RuleSlots>,
     /// How far above the mean a chain may be, as a fraction of it.
     pub tolerance: f64,
     /// A chain with less load is never hot.
@@ -85,14 +86,9 @@ impl Problem {
 
     /// For each slot, whether it may go to this chain.
     fn allowed_on(&self, chain: ChainId) -> Vec<bool> {
-        let own = || self.table.user_ranges().iter().filter(|range| range.chain == chain);
-        let is_here =
-            |&(first, last): &(Slot, Slot)| own().any(|it| it.first <= last && first <= it.last);
-        let elsewhere = self.rules.iter().filter(|rule| !rule.iter().any(is_here));
-        let moving = self.moving.iter().map(|range| (range.first, range.last));
-        let mut allowed = vec![true; SLOTS];
-        for (first, last) in elsewhere.flatten().copied().chain(moving) {
-            allowed[indexes(first, last)].fill(false);
+        let mut allowed = allowed_on(&self.table, &self.rules, chain);
+        for range in &self.moving {
+            allowed[indexes(range.first, range.last)].fill(false);
         }
         allowed
     }

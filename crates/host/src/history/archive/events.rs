@@ -4,11 +4,13 @@
 //! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
 //! caused, and the arrival of a transfer or an exchange, which the payer's chain reports.
 
+use std::collections::BTreeMap;
+
 use tributary_decisions::rights::Reader;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
 use tributary_types::{AccountId, BlockHeight, ExchangeStep, PaymentKind, Position};
-use tributary_wire::query::{Events, EventsFrom, HistoryEntry};
+use tributary_wire::query::{Events, EventsFrom, HistoryEntry, SlotCounts};
 
 use crate::history::archive::arrivals::Arrivals;
 use crate::history::archive::block::Block;
@@ -20,6 +22,8 @@ use crate::history::packs::Downloads;
 /// A page ends after the block that reaches one of these, even if it has no event.
 const BLOCKS_PER_PAGE_MAX: u64 = 2_048;
 const OUTCOMES_PER_PAGE_MAX: usize = 500_000;
+/// A count is a sample of a busy chain, so it ends after the block that reaches this.
+const COUNTED_OUTCOMES_MAX: usize = 20_000;
 
 /// Up to `limit` events of the accounts that `of` covers, in blocks up to `last`.
 pub fn page(
@@ -67,6 +71,30 @@ pub fn page(
         page.next = start_of(block.header.height.next());
     }
     Ok(page)
+}
+
+/// Counts the events of all institutions. It takes whole blocks, so it does not tell their order.
+pub fn count(
+    reader: &BlockReader,
+    from: BlockHeight,
+    before: BlockHeight,
+    window: IdWindow,
+    is_wanted: &dyn Fn() -> bool,
+) -> Result<SlotCounts, ReadError> {
+    let first = from.min(before).max(BlockHeight::new(1));
+    let mut counted = SlotCounts { counts: BTreeMap::new(), end: start_of(first) };
+    let mut outcomes = 0;
+    for height in first.get()..before.get().min(first.get() + BLOCKS_PER_PAGE_MAX) {
+        let block = history::block(reader, BlockHeight::new(height))?;
+        let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
+        events(&block, arrivals, Reader::Unrestricted, 0).for_each(|it| counted.add(&it.payment));
+        counted.end = start_of(block.header.height.next());
+        outcomes += block.outcome_count();
+        if outcomes >= COUNTED_OUTCOMES_MAX || Downloads::are_late() {
+            break;
+        }
+    }
+    Ok(counted)
 }
 
 /// The empty page, if `from` is just after block `last`. It needs no read of the archive.
@@ -169,6 +197,15 @@ mod tests {
                 assert_eq!(page.next.to_string(), "4/0");
                 return positions.join(" ");
             }
+        }
+    }
+
+    #[test]
+    fn a_count_has_the_events_of_its_blocks() {
+        let (at, window) = (BlockHeight::new, IdWindow { back_ms: 100, ahead_ms: 20 });
+        for (from, before, sum) in [(0, 4, 5), (1, 3, 2), (2, 4, 3), (u64::MAX, 4, 0)] {
+            let found = count(&reader(), at(from), at(before), window, &|| true).unwrap();
+            assert_eq!((found.counts.values().sum::<u32>(), found.end.height()), (sum, at(before)));
         }
     }
 
