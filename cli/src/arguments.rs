@@ -275,9 +275,9 @@ pub enum UserCommand {
         #[arg(long)]
         once: bool,
     },
-    /// Run a local cluster for development.
+    /// Run a local cluster for development, or size a cluster.
     ///
-    /// It is not for the machines of `deploy`.
+    /// Only `size` is also for the machines of `deploy`.
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Set up a cluster on several machines.

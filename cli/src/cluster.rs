@@ -10,6 +10,7 @@ mod members;
 mod observer;
 pub mod ports;
 mod processes;
+mod size;
 pub mod status;
 mod supervisor;
 
@@ -50,6 +51,7 @@ pub async fn run(
             check_local(&root, LocalAction::Renew)?;
             certificates::renew(&root, &processes, days)
         }
+        ClusterCommand::Size(it) => size::run(&it, format),
         ClusterCommand::Supervise { dir } => supervisor::run(&dir).await,
     }
 }

@@ -225,6 +225,11 @@ pub struct TermOptions {
     #[arg(long, value_name = "COUNT", value_parser = units::count::<usize>, requires = "gateway")]
     #[arg(help_heading = "Gateway")]
     pub gateway_connections: Option<usize>,
+
+    /// Measure the gateway's CPU at the `http` address of its settings. Repeat it for each gateway.
+    #[arg(long, value_name = "IP:PORT", requires = "gateway", help_heading = "Gateway")]
+    #[serde(skip)]
+    pub gateway_status: Vec<std::net::SocketAddr>,
 }
 
 // How a load is judged, divided and recorded. Clap would show a doc comment as the command's help.

@@ -31,6 +31,7 @@ mod pending;
 mod probe;
 mod report;
 mod result;
+mod roles;
 mod runner;
 #[cfg(test)]
 mod samples;
@@ -56,12 +57,14 @@ use tributary_service::runtime;
 use tributary_service::with_causes;
 
 pub use arguments::{Arguments, Load};
+pub use files::read_result;
 pub use names::is_loadtest_name;
-pub use units::duration as parse_duration;
+pub use result::LoadResult;
+pub use roles::Role;
+pub use units::{count as parse_count, duration as parse_duration};
 
 use arguments::{RunOptions, Setup};
 use compare::Comparison;
-use result::LoadResult;
 use runner::Runner;
 
 const EXIT_USAGE: u8 = 2;

@@ -139,7 +139,13 @@ fn join(mut whole: Measurement, part: Measurement) -> Measurement {
     }
     // Each part that reaches the nodes has seen what the whole load takes.
     if part.outlook.forecasts.len() > whole.outlook.forecasts.len() {
-        whole.outlook = part.outlook;
+        whole.outlook.forecasts = part.outlook.forecasts;
+        whole.outlook.gaps = part.outlook.gaps;
+    }
+    for (name, load) in part.outlook.processes {
+        if load.cores.is_some() || !whole.outlook.processes.contains_key(&name) {
+            whole.outlook.processes.insert(name, load);
+        }
     }
     whole.books = whole.books.max(part.books);
     whole.errors.extend(part.errors);

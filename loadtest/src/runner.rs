@@ -85,7 +85,8 @@ impl Runner {
         let before = Snapshot::take(cluster);
         let begin = start.unwrap_or_else(Instant::now);
         measurement.started_unix_ms = load.run.start_at_unix_ms.unwrap_or(wall_clock().get());
-        let watch = nodes.watch(begin, Duration::from_secs(load.duration_seconds));
+        let duration = Duration::from_secs(load.duration_seconds);
+        let watch = nodes.watch(&load.terms.gateway_status, begin, duration);
         let lags = SettlementProbes::start(client, load.lag_probes, begin);
         let probes = load.probe_interval_ms.map(|interval_ms| {
             Probes::start(client.clone(), Duration::from_millis(interval_ms), Arc::clone(parties))

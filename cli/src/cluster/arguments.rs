@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_client::{AccountName, EngineKind, Parameters, RULES_MAX, Requirements};
 
+use super::size::SizeArguments;
 use crate::admin::deploy::files::parse_name;
 use crate::exit::WrongUsage;
 use crate::times::parse_duration;
@@ -39,6 +40,10 @@ pub enum ClusterCommand {
         #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=36_500))]
         days: u32,
     },
+    /// Calculate the shards, routers, gateways, memory and disk that a target takes.
+    ///
+    /// It reads the results of load tests, local or deployed, and needs no cluster.
+    Size(SizeArguments),
     /// Run the supervisor, which `up` starts.
     #[command(hide = true)]
     Supervise {

@@ -7,6 +7,7 @@ const EXAMPLES: &[&str] = &[
     "demo --once",
     "cluster up --dir ./cluster",
     "cluster down --dir ./cluster",
+    "cluster size --tps 50k --accounts 20M --result run.json",
     "status --cluster ./cluster",
     "pay issuer ann 50.00 --idempotency-key deposit-1",
     "pay ann shop 12.00 --idempotency-key order-1",

@@ -131,7 +131,8 @@ impl Resource {
 
     /// How long its entries stay, ascending. Empty if they stay for good. `None` for a queue, which
     /// fills and empties within seconds.
-    fn lifetimes(&self) -> Option<&'static [Duration]> {
+    #[must_use]
+    pub fn lifetimes(&self) -> Option<&'static [Duration]> {
         if self.is_memory() {
             return Some(&[ID_LIFETIME, DAY]);
         }
