@@ -1,8 +1,9 @@
-//! Rows `add` and `chains`: what further chains bring.
+//! Row `add`, and the CPU limits with which it and `scaling` show what further chains bring.
 //!
-//! On a machine whose cores are all busy, a further chain brings nothing. So in row `add` each
-//! chain has processes of its own and a limit of CPU, as if it had its own small machines. Rows
-//! `chains` have no limits, and show the cost of more chains.
+//! On a machine whose cores are all busy, a further chain brings nothing. So each chain has
+//! processes of its own and a limit of CPU, as if it had its own small machines.
+
+pub mod scaling;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,11 +16,9 @@ use super::cluster::{CANONICAL, Cluster, Shape};
 use super::load::{Load, LoadResult, Workbench};
 use xtask::command;
 
-/// The three replicas of a chain together may run this long in each period, in microseconds.
-const QUOTA_US: u32 = 4_000;
-const PERIOD_US: u32 = 20_000;
+const QUOTA: Quota = Quota { run_us: 4_000, period_us: 20_000 };
 /// The user chain of the genesis, and the added ones. Chain 2 is the HF chain.
-const CHAINS: [u16; 4] = [1, 3, 4, 5];
+const CHAINS: [u16; 8] = [1, 3, 4, 5, 6, 7, 8, 9];
 /// The accounts of row `add` are this many times fewer than usual, so that they move sooner.
 const ACCOUNTS_DIVISOR: usize = 10;
 /// The load beside the change is ended before this.
@@ -27,24 +26,26 @@ const BACKGROUND_SECONDS: u64 = 3_600;
 const CGROUPS_V1: &str = "/sys/fs/cgroup/cpu";
 const CGROUPS_V2: &str = "/sys/fs/cgroup";
 
+/// The three replicas of a chain together may run this long in each period.
+#[derive(Clone, Copy)]
+struct Quota {
+    run_us: u32,
+    period_us: u32,
+}
+
 /// A control group with a limit of CPU. It is removed when dropped, so its processes must end first.
 struct Limit(PathBuf);
 
 /// The reason why CPU cannot be limited here.
 pub fn without_limits(_: &Workbench) -> Option<String> {
-    Limit::new(0).err().map(|error| format!("it needs root and control groups: {error:#}"))
+    Limit::new(0, QUOTA).err().map(|error| format!("it needs root and control groups: {error:#}"))
 }
 
 pub fn add_chain(bench: &mut Workbench) -> Result<()> {
     bench.close();
     // Declared before the cluster, so dropped after it.
-    let limits = CHAINS.into_iter().map(Limit::new).collect::<Result<Vec<_>>>()?;
+    let limits = QUOTA.limits(&CHAINS[..4])?;
     let mut prepared = bench.new_cluster(Shape { chains: 1, ..CANONICAL })?;
-    let add = |cluster: &Cluster, chain: u16, options: &[&str]| {
-        let mut call = cluster.tributary();
-        call.args(["chain", "add", "--id", &chain.to_string()]).args(options);
-        command::run(call.stdout(Stdio::null()))
-    };
     CHAINS[1..3].iter().try_for_each(|chain| add(&prepared.cluster, *chain, &["--take-share"]))?;
     let load = |title| {
         let load = bench.load(title, &["--max", "--batch", "512", "--in-flight", "24"]);
@@ -75,26 +76,18 @@ pub fn add_chain(bench: &mut Workbench) -> Result<()> {
     let after = bench.run_load(&mut prepared, &four)?;
     let note = format!(
         "{} cores a chain; three: {}; four: {}; added under load in {seconds:.0} s",
-        f64::from(QUOTA_US) / f64::from(PERIOD_US),
+        QUOTA.cores(),
         describe(&before, &CHAINS[..3]),
-        describe(&after, &CHAINS)
+        describe(&after, &CHAINS[..4])
     );
     bench.figures.set("add", after.rate() / before.rate(), note);
     Ok(())
 }
 
-/// Full requests on a new cluster with so many user chains.
-pub fn chains(bench: &mut Workbench, row: &'static str, chains: u16) -> Result<()> {
-    bench.close();
-    let mut prepared = bench.new_cluster(Shape { chains, ..CANONICAL })?;
-    let in_flight = (chains + 1).max(4).to_string();
-    let load = bench.load(&format!("{chains} chains"), &["--max", "--in-flight", &in_flight]);
-    // The first load of a cluster is slower.
-    bench.run_load(&mut prepared, &load)?;
-    let measured = bench.run_load(&mut prepared, &load)?;
-    let (cpu, others) = (measured.cpu_microseconds_per_payment(), measured.others());
-    bench.figures.set(row, measured.rate(), format!("CPU {cpu:.2} µs a payment{others}"));
-    Ok(())
+fn add(cluster: &Cluster, chain: u16, options: &[&str]) -> Result<()> {
+    let mut call = cluster.tributary();
+    call.args(["chain", "add", "--id", &chain.to_string()]).args(options);
+    command::run(call.stdout(Stdio::null()))
 }
 
 /// The rate, and the cores that each chain used.
@@ -104,7 +97,7 @@ fn describe(measured: &LoadResult, chains: &[u16]) -> String {
         format!("{:.2}", nodes(*chain).map(used).sum::<f64>() / measured.number("/seconds"))
     });
     let cores = cores.collect::<Vec<_>>().join(" ");
-    format!("{:.0}/s, cores {cores}{}", measured.rate(), measured.others())
+    format!("{:.0}/s, cores {cores}{}", measured.final_rate(), measured.others())
 }
 
 /// The names of a chain's processes.
@@ -113,18 +106,28 @@ fn nodes(chain: u16) -> impl Iterator<Item = String> {
     (1..=CANONICAL.replicas).map(move |number| format!("{prefix}-{number}"))
 }
 
+impl Quota {
+    fn cores(self) -> f64 {
+        f64::from(self.run_us) / f64::from(self.period_us)
+    }
+
+    fn limits(self, chains: &[u16]) -> Result<Vec<Limit>> {
+        chains.iter().map(|chain| Limit::new(*chain, self)).collect()
+    }
+}
+
 impl Limit {
-    fn new(chain: u16) -> Result<Self> {
+    fn new(chain: u16, Quota { run_us, period_us }: Quota) -> Result<Self> {
         let is_v1 = Path::new(CGROUPS_V1).join("cpu.cfs_quota_us").exists();
         let parent = Path::new(if is_v1 { CGROUPS_V1 } else { CGROUPS_V2 });
         let path = parent.join(format!("tributary-bench-{}-{chain}", std::process::id()));
         fs::create_dir(&path).with_context(|| path.display().to_string())?;
         let limit = Self(path);
         if is_v1 {
-            limit.write("cpu.cfs_period_us", &PERIOD_US.to_string())?;
-            limit.write("cpu.cfs_quota_us", &QUOTA_US.to_string())?;
+            limit.write("cpu.cfs_period_us", &period_us.to_string())?;
+            limit.write("cpu.cfs_quota_us", &run_us.to_string())?;
         } else {
-            limit.write("cpu.max", &format!("{QUOTA_US} {PERIOD_US}"))?;
+            limit.write("cpu.max", &format!("{run_us} {period_us}"))?;
         }
         Ok(limit)
     }

@@ -1,5 +1,6 @@
 //! A cluster of real processes in a temporary directory.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -34,6 +35,9 @@ const HTTP_WAIT: Duration = Duration::from_secs(2);
 const CONDITION_WAIT: Duration = Duration::from_secs(120);
 /// How often a restarted process is asked whether it is ready.
 const READY_POLL: Duration = Duration::from_millis(10);
+/// The places of user and system time in `/proc/PID/stat`, counted after the name, and their unit.
+const STAT_TICKS: [usize; 2] = [11, 12];
+const TICKS_PER_SECOND: f64 = 100.0;
 /// Bytes of a block in `stat`.
 const BLOCK_BYTES: u64 = 512;
 /// A cluster's directory is named with this prefix, the pid of its creator, and a number.
@@ -59,8 +63,13 @@ pub struct Process {
 }
 
 impl Cluster {
-    /// Creates and starts a cluster. Returns when every process is ready.
-    pub fn up(program: &Path, parent: &Path, shape: Shape, has_shortcuts: bool) -> Result<Self> {
+    /// Creates and starts a cluster. The inner result says whether every process became ready.
+    pub fn start(
+        program: &Path,
+        parent: &Path,
+        shape: Shape,
+        has_shortcuts: bool,
+    ) -> Result<(Self, Result<()>)> {
         let scratch = new_scratch(parent)?;
         let cluster = Self { program: program.to_owned(), scratch };
         let mut up = cluster.tributary();
@@ -70,8 +79,7 @@ impl Cluster {
         if !has_shortcuts {
             up.arg("--no-shortcuts");
         }
-        command::run(&mut up)?;
-        Ok(cluster)
+        Ok((cluster, command::run(&mut up)))
     }
 
     /// The cluster's directory.
@@ -116,6 +124,23 @@ impl Cluster {
             Ok(body)
         });
         texts.collect()
+    }
+
+    /// The CPU time of each process so far, by pid. It asks no process, so it causes them no work.
+    pub fn cpu_seconds(&self) -> Result<BTreeMap<u32, f64>> {
+        let mut all = BTreeMap::new();
+        for entry in fs::read_dir(self.directory().join("run"))? {
+            // Not every file there has a pid.
+            let Ok(text) = fs::read_to_string(entry?.path()) else { continue };
+            let Ok(pid) = text.trim().parse::<u32>() else { continue };
+            let stat = fs::read_to_string(format!("/proc/{pid}/stat"))
+                .with_context(|| format!("process {pid} has ended"))?;
+            let (_, fields) = stat.rsplit_once(')').context("a process has no name")?;
+            let ticks = STAT_TICKS.map(|at| fields.split_whitespace().nth(at)?.parse::<f64>().ok());
+            let [Some(user), Some(system)] = ticks else { bail!("no CPU time in {stat}") };
+            all.insert(pid, (user + system) / TICKS_PER_SECOND);
+        }
+        Ok(all)
     }
 
     /// Disk space of all nodes' data.

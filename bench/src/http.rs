@@ -22,9 +22,9 @@ use super::cluster::CANONICAL;
 use super::load::{Load, LoadResult, Prepared, Signed, Workbench};
 use super::steps::median;
 
-const TURNS: usize = 3;
+pub const TURNS: usize = 3;
 const TURN_SECONDS: u64 = 4;
-const ACCOUNTS: usize = 100_000;
+pub const ACCOUNTS: usize = 100_000;
 const WARM_UP_BATCH: usize = 2_000;
 
 /// Unlike HTTP/1.1, the SDK can send many requests at once on one connection, as in row 4.

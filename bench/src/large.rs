@@ -125,13 +125,13 @@ fn wait_for_preferred_leaders(processes: &[Process]) -> Result<()> {
 }
 
 /// In a cluster of three validators that never changed, chain N prefers validator N modulo 3.
-fn waits_to_lead(status: &Value) -> bool {
+pub fn waits_to_lead(status: &Value) -> bool {
     let mut replicas = status["node"]["replicas"].as_object().into_iter().flatten();
     replicas.any(|(chain, it)| it["leader"].as_u64() != chain.parse().ok().map(|it: u64| it % 3))
 }
 
 /// The sum of the Raft terms of all chains, as these processes know them. An election raises it.
-fn terms(processes: &[Process]) -> Result<u64> {
+pub fn terms(processes: &[Process]) -> Result<u64> {
     let mut highest = BTreeMap::<String, u64>::new();
     for process in processes {
         let status = process.status()?;

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 use super::cluster::{CANONICAL, Cluster, Shape};
@@ -141,7 +141,8 @@ impl Workbench {
 
     /// Starts a new cluster with this `tributary`. Its loads come from this build's `loadtest`.
     pub fn cluster_of(&self, program: &Path, shape: Shape) -> Result<Prepared> {
-        let cluster = Cluster::up(program, &self.scratch, shape, self.has_shortcuts)?;
+        let (cluster, ready) = Cluster::start(program, &self.scratch, shape, self.has_shortcuts)?;
+        ready?;
         Ok(Prepared { cluster, payments: 0.0, disk_bytes_opened: 0, opened: BTreeSet::new() })
     }
 
@@ -191,6 +192,22 @@ impl Workbench {
         let file = prepared.cluster.directory().join("load.json");
         let outcome = command::run(&mut self.loadtest(prepared, load, &file));
         self.read_result(prepared, load, &file, &before, outcome)
+    }
+
+    /// Runs a load without reading metrics. Its result, even a failed one, stays in the
+    /// [`kept_file`] of its title. Fails unless the final outcomes of its payments are known.
+    pub fn run_and_keep(&mut self, prepared: &mut Prepared, load: &Load) -> Result<LoadResult> {
+        self.open(prepared, load)?;
+        let (file, title) = (prepared.cluster.directory().join("load.json"), load.title.clone());
+        let outcome = command::run(&mut self.loadtest(prepared, load, &file));
+        if file.exists() {
+            fs::copy(&file, kept_file(&title, "json")?)?;
+        }
+        let measured = self.read_json(load, &file, outcome)?;
+        ensure!(measured.final_rate().is_finite(), "{title}: payments stayed pending");
+        eprintln!("{title}: {:.0}/s{}", measured.final_rate(), measured.others());
+        self.figures.runs.push(Run { title, result: measured.result.clone(), stages: Vec::new() });
+        Ok(measured)
     }
 
     /// Opens accounts and merchants, once for each kind.
@@ -285,6 +302,17 @@ impl LoadResult {
         self.number("/payments_per_second")
     }
 
+    /// Payments that were committed in the end, per second until the last one was final.
+    pub fn final_rate(&self) -> f64 {
+        self.number("/finally_committed_per_second")
+    }
+
+    /// The cores used by the processes whose names begin with `prefix`.
+    pub fn cores(&self, prefix: &str) -> f64 {
+        let chosen = self.processes().filter(|(name, _)| name.starts_with(prefix));
+        chosen.map(|(_, one)| number(one, "cpu_seconds")).sum::<f64>() / self.number("/seconds")
+    }
+
     pub fn committed(&self) -> f64 {
         self.result["outcomes"]["committed"].as_f64().unwrap_or(0.0)
     }
@@ -310,6 +338,13 @@ impl LoadResult {
     fn processes(&self) -> impl Iterator<Item = (&String, &Value)> {
         self.result["processes"].as_object().into_iter().flatten()
     }
+}
+
+/// The path of a file that outlasts the run, in Cargo's target directory.
+pub fn kept_file(name: &str, extension: &str) -> Result<PathBuf> {
+    let folder = command::target_dir()?.join("bench");
+    fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
+    Ok(folder.join(format!("{name}.{extension}")))
 }
 
 fn number(value: &Value, name: &str) -> f64 {

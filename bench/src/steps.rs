@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
+use super::capacity::scaling;
 use super::cluster::{BFT, CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
 use super::{
-    baseline, capacity, engines, failover, growth, history, http, large, machine, micro, moves,
-    network, tigerbeetle,
+    baseline, capacity, chains, engines, failover, growth, history, http, large, machine, micro,
+    moves, network, tigerbeetle,
 };
 use xtask::command;
 
@@ -85,11 +86,18 @@ const STEPS: &[Step] = &[
         skipped: baseline::missing,
         ..named(&["restart", "restart.memory"], large::keys::compare_restarts)
     },
-    long(&["chains.1"], |bench| capacity::chains(bench, "chains.1", 1)),
-    long(&["chains.2"], |bench| capacity::chains(bench, "chains.2", 2)),
-    long(&["chains.4"], |bench| capacity::chains(bench, "chains.4", 4)),
-    long(&["chains.8"], |bench| capacity::chains(bench, "chains.8", 8)),
-    long(&["chains.16"], |bench| capacity::chains(bench, "chains.16", 16)),
+    Step { skipped: capacity::without_limits, ..named(scaling::ROWS, scaling::measure) },
+    named(&["scaling.hf"], scaling::hf_chain),
+    named(&["chains.users"], chains::users),
+    Step { skipped: baseline::missing, ..named(&["chains.idle"], chains::idle) },
+    Step {
+        skipped: |bench| baseline::missing(bench).or_else(|| http::without_wrk(bench)),
+        ..named(&["chains.http"], chains::single_payments)
+    },
+    Step {
+        skipped: baseline::missing,
+        ..named(&["chains.transfers", "chains.transfers.failed"], chains::transfers)
+    },
     long(&["past"], micro::past_reads),
     named(&["keys", "keys.restart", "keys.move"], large::keys::measure),
     named(&["accounts.p99", "accounts.small", "accounts.elections"], large::accounts::measure),
@@ -146,7 +154,7 @@ const fn named(rows: &'static [&'static str], run: fn(&mut Workbench) -> Result<
     Step { runs: Runs::None, ..step(rows, run) }
 }
 
-/// `chains` also names `chains.1`.
+/// `chains` also names `chains.idle`.
 fn names(key: &str, row: &str) -> bool {
     row.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }

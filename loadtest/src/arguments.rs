@@ -19,7 +19,7 @@ const REQUESTS_PER_SECOND: u64 = 50;
 /// The recorded arguments that name files.
 pub const FILE_SETTINGS: [&str; 2] = ["cluster", "json"];
 /// The arguments that make no sense with `--merge`.
-const SENDING: [&str; 29] = [
+const SENDING: [&str; 31] = [
     "duration_seconds",
     "rate",
     "max",
@@ -49,6 +49,8 @@ const SENDING: [&str; 29] = [
     "payment_refund_percent",
     "gateway",
     "profile",
+    "hot_user_percent",
+    "in_flight_per_chain",
 ];
 /// The defaults that the help texts name. A flag that is not given is recorded as not set.
 const VOID_PERCENT: u32 = 10;
@@ -179,6 +181,15 @@ pub struct TermOptions {
     /// Send the load of a typical application. Other options override its values.
     #[arg(long, value_enum, requires = "gateway")]
     pub profile: Option<Profile>,
+
+    /// Percentage of payments that are transfers to one user. Unlike a merchant, it has no proxies.
+    #[arg(long, value_name = "PERCENT")]
+    pub hot_user_percent: Option<u32>,
+
+    /// Requests in flight to each user chain, so that a slow chain does not slow the others' load.
+    #[arg(long, value_name = "COUNT")]
+    #[arg(conflicts_with_all = ["in_flight", "rate", "find_max", "ready_made"])]
+    pub in_flight_per_chain: Option<usize>,
 
     /// Give everything an idempotency key. After the load, up to 1,000 keys are repeated, and each
     /// must get its first answer.
@@ -348,6 +359,11 @@ impl Load {
     /// Whether it has more than plain payments through the SDK.
     pub(crate) fn is_mixed(&self) -> bool {
         self.terms.has_terms() || self.terms.gateway.is_some()
+    }
+
+    /// Percentage of payments whose payee is a user.
+    pub(crate) fn to_users_percent(&self) -> u32 {
+        self.refund_percent + self.cross_chain_percent + self.terms.hot_user_percent.unwrap_or(0)
     }
 
     /// Payments in one request.

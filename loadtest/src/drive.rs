@@ -95,7 +95,7 @@ async fn send_on_schedule(
     let signing_threads = SigningThreads::new();
     let (mut sent, mut blocked) = (0, Duration::ZERO);
     for sender in senders {
-        let Some(payments) = requests.next() else { break };
+        let Some(payments) = requests.next(None) else { break };
         let due = schedule.due(sent);
         sleep_until((begin + due).into()).await;
         if in_flight.len() >= in_flight_max {
@@ -125,21 +125,24 @@ async fn send_on_schedule(
 }
 
 /// Keeps `--in-flight` requests under way: each sender sends its next request when the last one is
-/// answered.
+/// answered. With `--in-flight-per-chain`, each sender keeps to one chain.
 async fn send_in_parallel(
     requests: RequestSource,
     senders: impl Iterator<Item = Sender>,
     load: &Load,
 ) -> Result<LoadStats> {
     let duration = Duration::from_secs(load.duration_seconds);
+    let (groups, per_chain) = (requests.payers.len(), load.terms.in_flight_per_chain);
+    let in_flight = per_chain.map_or(load.in_flight, |count| count * groups);
     let requests = Arc::new(Mutex::new(requests));
     let stats = Arc::new(Mutex::new(LoadStats::new(load.duration_seconds)));
     let mut tasks = JoinSet::new();
-    for sender in senders.take(load.in_flight) {
+    for (number, sender) in senders.take(in_flight).enumerate() {
+        let group = per_chain.map(|_| number % groups);
         let (requests, stats) = (Arc::clone(&requests), Arc::clone(&stats));
         tasks.spawn(async move {
             while sender.begin.elapsed() < duration {
-                let Some(payments) = lock(&requests).next() else { break };
+                let Some(payments) = lock(&requests).next(group) else { break };
                 let answered = sender.send_now(payments).await?;
                 answered.add_to(&mut lock(&stats));
             }
@@ -165,21 +168,19 @@ impl RequestSource {
         let mut workload =
             Workload::new(Arc::clone(parties), Mix::of(load), load.seed.wrapping_add(part_index));
         let ready_made = load.ready_made.map(|count| workload.next(&parties.all_payers(), count));
-        let payers = match load.signed {
-            Signed::FrontEnd => parties.payers_by_chain(),
-            Signed::Auto | Signed::Institution | Signed::Owner => vec![parties.all_payers()],
-        };
+        let by_chain = load.signed == Signed::FrontEnd || load.terms.in_flight_per_chain.is_some();
+        let payers = if by_chain { parties.payers_by_chain() } else { vec![parties.all_payers()] };
         let left = load.schedule().map_or(u64::MAX, |schedule| schedule.payments);
         Self { workload, mixed, payers, turn, ready_made, batch: load.batch(), left }
     }
 
     /// The payments of the next request. `None` if those of the schedule or of `--ready-made` are
-    /// used up.
-    fn next(&mut self) -> Option<Payments> {
+    /// used up. Without a `group` of payers, the groups take turns.
+    fn next(&mut self, group: Option<usize>) -> Option<Payments> {
         let count = self.batch.min(usize::try_from(self.left).unwrap_or(usize::MAX));
         self.left -= count as u64;
         self.turn = (self.turn + 1) % self.payers.len();
-        let payers = &self.payers[self.turn];
+        let payers = &self.payers[group.unwrap_or(self.turn)];
         let payments = match (&mut self.ready_made, &self.mixed) {
             (Some(all), _) => Payments::Plain(all.split_off(all.len().saturating_sub(count))),
             (None, None) => Payments::Plain(self.workload.next(payers, count)),

@@ -16,6 +16,7 @@ pub const IN_FLIGHT_REQUESTS_MAX: usize = 16_384;
 /// Most payments under way with `--rate`. It bounds the generator's memory if the cluster stalls or is
 /// overloaded. With more, the page faults of the generator slow a cluster on the same machine.
 pub const IN_FLIGHT_PAYMENTS_MAX: usize = 64 * BATCH_PAYMENTS_MAX;
+const IN_FLIGHT_PER_CHAIN_MAX: usize = 256;
 pub const RATE_MAX: u64 = 1_000_000_000;
 const DURATION_SECONDS_MAX: u64 = 30 * 24 * 3_600;
 /// Most accounts, merchants or ready-made payments. The generator keeps them in memory.
@@ -85,6 +86,8 @@ impl Load {
 
     fn check_terms(&self) -> Result<()> {
         let terms = &self.terms;
+        within("--hot-user-percent", terms.hot_user_percent, 0, 100)?;
+        within("--in-flight-per-chain", terms.in_flight_per_chain, 1, IN_FLIGHT_PER_CHAIN_MAX)?;
         within("--hold-percent", terms.hold_percent, 0, 50)?;
         within("--void-percent", terms.void_percent, 0, 100)?;
         within("--hold-time", terms.hold_seconds, 0, HOLD_SECONDS_MAX)?;
@@ -92,7 +95,7 @@ impl Load {
         within("--gateway-connections", terms.gateway_connections, 1, GATEWAY_CONNECTIONS_MAX)?;
         let twice = terms.hold_percent.unwrap_or(0) + terms.payment_refund_percent.unwrap_or(0);
         ensure!(
-            2 * twice + self.refund_percent + self.cross_chain_percent <= 100,
+            2 * twice + self.to_users_percent() <= 100,
             "the percentages add up to more than 100. --hold-percent and \
              --payment-refund-percent count twice: a hold must end, and a refund needs a payment"
         );

@@ -126,12 +126,14 @@ pub struct Mix {
     pub hot_count: usize,
     pub refund_percent: u32,
     pub cross_chain_percent: u32,
+    pub hot_user_percent: u32,
 }
 
 impl Mix {
-    pub const fn of(load: &Load) -> Self {
+    pub fn of(load: &Load) -> Self {
         let Load { hot_percent, hot_count, refund_percent, cross_chain_percent, .. } = *load;
-        Self { hot_percent, hot_count, refund_percent, cross_chain_percent }
+        let hot_user_percent = load.terms.hot_user_percent.unwrap_or(0);
+        Self { hot_percent, hot_count, refund_percent, cross_chain_percent, hot_user_percent }
     }
 }
 
@@ -172,13 +174,16 @@ impl Workload {
     }
 
     fn draw(&mut self, payers: &Range<usize>) -> DrawnPayment {
-        let share = self.random.random_range(0..100);
+        let share: u32 = self.random.random_range(0..100);
         let payer = self.random.random_range(payers.clone());
         prefetch_index(&self.parties.payers, payer);
         let (kind, other) = if share < self.mix.refund_percent {
             (PaymentKind::Refund, self.merchant())
         } else if share < self.mix.refund_percent + self.mix.cross_chain_percent {
             (PaymentKind::Transfer, self.payee_on_other_chain(self.parties.payers[payer].chain()))
+        } else if share + self.mix.hot_user_percent >= 100 {
+            // The first payer is the hot user. It cannot pay itself, so it pays the second.
+            (PaymentKind::Transfer, self.parties.payers[usize::from(payer == 0)].account)
         } else {
             (PaymentKind::Payment, self.merchant())
         };
@@ -209,7 +214,13 @@ mod tests {
     use crate::samples::parties;
 
     fn mix() -> Mix {
-        Mix { hot_percent: 50, hot_count: 1, refund_percent: 20, cross_chain_percent: 30 }
+        Mix {
+            hot_percent: 50,
+            hot_count: 1,
+            refund_percent: 20,
+            cross_chain_percent: 30,
+            hot_user_percent: 0,
+        }
     }
 
     #[test]
@@ -239,6 +250,16 @@ mod tests {
         for draft in drafts.iter().filter(|d| d.payment().kind == PaymentKind::Transfer) {
             assert_ne!(chain(draft.payment().debit), chain(draft.payment().credit));
         }
+    }
+
+    #[test]
+    fn the_hot_user_gets_its_share_and_never_pays_itself() {
+        let parties = Arc::new(parties());
+        let mix = Mix { refund_percent: 0, cross_chain_percent: 0, hot_user_percent: 50, ..mix() };
+        let items = Workload::new(Arc::clone(&parties), mix, 1).items(&(0..10), 10_000);
+        let hot = items.iter().filter(|it| it.payment.credit == parties.payers[0].account);
+        assert!((4_300..4_700).contains(&hot.count()));
+        assert!(items.iter().all(|it| it.payment.debit != it.payment.credit));
     }
 
     #[test]

@@ -106,6 +106,14 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     Ok(())
 }
 
+/// Single keyed payments per second through a new gateway, once its index has caught up.
+pub fn single_rate(prepared: &Prepared, load: &Load, connections: usize) -> Result<f64> {
+    let gateway = Gateway::start(prepared)?;
+    gateway.learn_names(load)?;
+    wait_for_index(&prepared.cluster)?;
+    Ok(gateway.load(prepared, load, (1, connections), KEYS)?.rate)
+}
+
 fn postgres_turn(bench: &Workbench, turns: &mut Turns<f64>) -> Result<()> {
     let merchants = bench.scale.merchants;
     let postgres = Replicated::start(bench.scratch(), ACCOUNTS, merchants)?;
@@ -126,8 +134,7 @@ fn turn(bench: &mut Workbench, program: &Path, name: &str, turns: &mut Turns) ->
     gateway.learn_names(&base)?;
     for (number, (row, seconds, generator)) in LIGHT.into_iter().chain(HEAVY).enumerate() {
         if number <= LIGHT.len() {
-            let now = SystemTime::now();
-            wait_until("the index", INDEX_POLL, || Ok(indexed_until(cluster)? >= now))?;
+            wait_for_index(cluster)?;
         }
         let merchants = if row == HOT { 1 } else { base.merchants };
         let load = Load { seconds, merchants, ..base.clone() };
@@ -167,6 +174,11 @@ fn by_sdk(bench: &mut Workbench, prepared: &Prepared, load: Load, arguments: &st
     let file = prepared.cluster.directory().join("load.json");
     let outcome = command::run(&mut bench.loadtest(prepared, &load, &file));
     Ok(Turn::of(&bench.read_json(&load, &file, outcome)?))
+}
+
+fn wait_for_index(cluster: &Cluster) -> Result<()> {
+    let now = SystemTime::now();
+    wait_until("the index", INDEX_POLL, || Ok(indexed_until(cluster)? >= now))
 }
 
 /// The median of readings that are spread over the next `seconds`.

@@ -36,7 +36,7 @@ impl Steps {
         Self {
             // Not the sequence that draws the payments.
             random: SmallRng::seed_from_u64(!load.seed),
-            payment_percent: 100 - load.refund_percent - load.cross_chain_percent,
+            payment_percent: 100 - load.to_users_percent(),
             hold_percent: load.terms.hold_percent.unwrap_or(0),
             refund_percent: load.terms.payment_refund_percent.unwrap_or(0),
             void_percent: load.terms.void_percent(),
