@@ -35,6 +35,7 @@ mod member;
 mod objects;
 mod observer;
 mod operations;
+mod pacing;
 mod packs;
 mod past;
 mod proofs;

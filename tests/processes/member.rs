@@ -19,7 +19,7 @@ use crate::cluster::{Cluster, SMALL, wait_until};
 use crate::institutions::add_institution_with_a_shop;
 
 /// Opens customers until there is one on each of two chains, and returns those.
-async fn two_customers(client: &Client, prefix: &str, open: impl Fn(&str)) -> [AccountId; 2] {
+pub async fn two_customers(client: &Client, prefix: &str, open: impl Fn(&str)) -> [AccountId; 2] {
     let asset = client.genesis().assets[0].id;
     let names =
         (0..64).map(|number| format!("{prefix}{number}").parse::<AccountName>().expect("a name"));
@@ -33,11 +33,11 @@ async fn two_customers(client: &Client, prefix: &str, open: impl Fn(&str)) -> [A
     accounts.try_into().expect("two chains have slots")
 }
 
-fn draft(client: &Client, payer: AccountId, payee: AccountId, amount: u128) -> PaymentDraft {
+pub fn draft(client: &Client, payer: AccountId, payee: AccountId, amount: u128) -> PaymentDraft {
     PaymentDraft::between(payer, payee, Amount::new(amount), client.genesis().assets[0].id)
 }
 
-async fn fund(client: &Client, customer: AccountId) {
+pub async fn fund(client: &Client, customer: AccountId) {
     let issuer = client.issuer_of(customer, client.genesis().assets[0].id);
     client.send(draft(client, issuer, customer, 10_000_000)).await.expect("funded");
 }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use tributary_chain::epoch::ShortId;
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::Ledger;
 use tributary_ledger::outgoing::ChannelProofs;
@@ -21,15 +22,16 @@ pub const CAPTURES_MAX: usize = 1_024;
 /// Certified headers that are kept for channels with a backlog.
 const RECENT_VIEWS_MAX: usize = 64;
 
-/// The last certified headers that changed a channel, oldest first. All have the same validators,
-/// because a peer refuses a set that it knows to be replaced.
+/// The last certified headers that changed a channel, oldest first. All have the same validators
+/// and epoch, because a peer refuses a replaced set or an earlier epoch.
 #[derive(Debug, Default)]
 pub struct RecentViews(Mutex<VecDeque<Arc<CertifiedView>>>);
 
 impl RecentViews {
-    pub fn add(&self, view: &Arc<CertifiedView>) {
+    pub fn add(&self, view: &Arc<CertifiedView>, epoch: Option<ShortId>) {
         let mut views = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         views.retain(|it| it.header.validator_set == view.header.validator_set);
+        views.retain(|it| epoch.is_none_or(|id| id.is_in(&it.header)));
         if views.back().is_none_or(|last| !Arc::ptr_eq(&last.leaves, &view.leaves)) {
             views.push_back(Arc::clone(view));
         }

@@ -193,7 +193,7 @@ impl ChainDriver {
     fn publish_certified(&mut self, header: &Header, certificate: &Certificate) {
         let view = self.captures.certify(header, certificate).map(Arc::new);
         if let Some(view) = &view {
-            self.outputs.published.recent_views.add(view);
+            self.outputs.published.recent_views.add(view, self.replica.ledger().epochs().present());
         }
         self.outputs.certified.send_modify(|current| {
             let known = current.as_ref().map(|current| current.header.height);
