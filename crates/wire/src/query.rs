@@ -308,11 +308,35 @@ pub enum AnswerValue {
 pub struct SlotCounts {
     /// `None` stands for payments without a customer.
     pub counts: BTreeMap<Option<Slot>, u32>,
+    /// Other institutions' events in quiet slots, by slot number divided by [`Self::GROUP_SLOTS`].
+    /// The exact slot would tell when a customer pays.
+    pub groups: BTreeMap<u16, u32>,
     /// The first position that was not counted.
     pub end: Position,
 }
 
 impl SlotCounts {
+    pub const GROUP_SLOTS: u16 = 256;
+    /// A slot with fewer events in one answer is quiet.
+    const BUSY_EVENTS_MIN: u32 = 16;
+
+    #[must_use]
+    pub const fn empty(end: Position) -> Self {
+        Self { counts: BTreeMap::new(), groups: BTreeMap::new(), end }
+    }
+
+    /// Adds the counts of events that the reader may not read.
+    pub fn add_foreign(&mut self, counts: BTreeMap<Option<Slot>, u32>) {
+        for (slot, count) in counts {
+            match slot.filter(|_| count < Self::BUSY_EVENTS_MIN) {
+                Some(quiet) => {
+                    *self.groups.entry(quiet.get() / Self::GROUP_SLOTS).or_default() += count
+                }
+                None => *self.counts.entry(slot).or_default() += count,
+            }
+        }
+    }
+
     pub fn add(&mut self, payment: &Payment) {
         let account = routing_account(payment.debit, payment.credit);
         *self.counts.entry(account.slot().filter(|_| account.is_user())).or_default() += 1;

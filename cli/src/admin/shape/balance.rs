@@ -102,7 +102,10 @@ async fn measure_chains(client: &Client, shape: &ShapeView, since: TimeMs) -> Re
     for (chain, status) in user_chains(client, shape) {
         if status == ChainStatus::Active {
             let failed = || format!("cannot measure the load of chain {chain}");
-            measured.insert(chain, measure(client, chain, since).await.with_context(failed)?);
+            measured.insert(
+                chain,
+                measure(client, &shape.routes, chain, since).await.with_context(failed)?,
+            );
         }
     }
     Ok(measured)

@@ -125,7 +125,7 @@ impl Queries {
                     move |_: &_| views::page(&blocks, (reader, rows), from, as_of.height, limit);
                 (as_of, AnswerValue::Blocks(self.archive.run(chain, read).await?))
             }
-            Query::SlotCounts { from, before } => self.slot_counts(chain, from, before).await?,
+            Query::SlotCounts { from, before } => self.count(chain, reader, from, before).await?,
             Query::VoidedHolds(positions) => self.voided_holds(chain, reader, positions).await?,
             Query::ReceiptPath { first, count } => {
                 self.receipts.path(chain, reader, first, count).await?
@@ -173,9 +173,10 @@ impl Queries {
         Ok((as_of, AnswerValue::Events(page.await?)))
     }
 
-    async fn slot_counts(
+    async fn count(
         &self,
         chain: &ChainHandle,
+        reader: Reader,
         from: BlockHeight,
         before: BlockHeight,
     ) -> Result<(AsOf, AnswerValue), NodeError> {
@@ -183,7 +184,7 @@ impl Queries {
         let (blocks, window) = (chain.reader.clone(), self.window);
         let before = before.min(as_of.height.next());
         let counts = self.archive.run(chain, move |wanted| {
-            events::count(&blocks, from, before, window, &|| wanted.is_wanted())
+            events::count(&blocks, reader, from, before, window, &|| wanted.is_wanted())
         });
         Ok((as_of, AnswerValue::SlotCounts(counts.await?)))
     }

@@ -11,6 +11,7 @@ use tributary_client::{
     BlockHeight, BlockView, BlocksFrom, ChainId, Client, PAGE_BLOCKS_MAX, Position, Slot,
     SlotCounts, TimeMs, WantedRows,
 };
+use tributary_routing::RouteTable;
 
 use super::plan::Load;
 use crate::commands::if_known;
@@ -60,14 +61,30 @@ impl Measurement {
     }
 
     /// Adds a part of `length` blocks, of which `blocks` are the first.
-    fn add_part(&mut self, length: u64, blocks: &[BlockView], events: &SlotCounts) {
+    fn add_part(
+        &mut self,
+        length: u64,
+        blocks: &[BlockView],
+        events: &SlotCounts,
+        owns: impl Fn(Slot) -> bool,
+    ) {
         let count = |blocks: &[BlockView]| blocks.iter().map(|it| it.outcomes).sum::<u64>();
         let whole = blocks.partition_point(|it| it.header.height < events.end.height());
         let searched = count(&blocks[..whole]) + u64::from(events.end.index());
         let outcomes = count(blocks) as f64 * length as f64 / blocks.len() as f64;
+        let scaled = |number: u32| f64::from(number) * outcomes / searched.max(1) as f64;
         for (slot, &number) in &events.counts {
-            *self.seen.entry(*slot).or_default() +=
-                f64::from(number) * outcomes / searched.max(1) as f64;
+            *self.seen.entry(*slot).or_default() += scaled(number);
+            self.events_read += number as usize;
+        }
+        for (group, &number) in &events.groups {
+            let first = group.saturating_mul(SlotCounts::GROUP_SLOTS);
+            let all = (first..first.saturating_add(SlotCounts::GROUP_SLOTS)).filter_map(Slot::new);
+            let (own, moved): (Vec<_>, Vec<_>) = all.partition(|it| owns(*it));
+            let slots = if own.is_empty() { moved } else { own };
+            for slot in &slots {
+                *self.seen.entry(Some(*slot)).or_default() += scaled(number) / slots.len() as f64;
+            }
             self.events_read += number as usize;
         }
         self.outcomes += outcomes;
@@ -76,7 +93,12 @@ impl Measurement {
 }
 
 /// From this block time to the newest block.
-pub async fn measure(client: &Client, chain: ChainId, since: TimeMs) -> Result<Measurement> {
+pub async fn measure(
+    client: &Client,
+    table: &RouteTable,
+    chain: ChainId,
+    since: TimeMs,
+) -> Result<Measurement> {
     let read = |from, limit| client.admin().blocks(chain, from, WantedRows::None, limit);
     let (first, mut measurement) =
         (read(BlocksFrom::Time(since), 1).await?, Measurement::default());
@@ -89,7 +111,7 @@ pub async fn measure(client: &Client, chain: ChainId, since: TimeMs) -> Result<M
         let blocks = read(BlocksFrom::Height(start), limit).await?.value;
         let last = blocks.last().with_context(|| format!("block {start} is missing"))?;
         let events = count_events(client, chain, start..last.header.height.next(), pages).await?;
-        measurement.add_part(length, &blocks, &events);
+        measurement.add_part(length, &blocks, &events, |it| table.owns(chain, it));
     }
     Ok(measurement)
 }
@@ -112,7 +134,7 @@ async fn count_events(
     }
     let start_of = |height| Position::new(height, 0).context("the height is too large");
     let end = start_of(heights.end)?;
-    let mut events = SlotCounts { counts: BTreeMap::new(), end: start_of(heights.start)? };
+    let mut events = SlotCounts::empty(start_of(heights.start)?);
     for _ in 0..pages {
         let page = client.admin().events_at(chain, events.end, EVENTS_PER_PAGE).await?;
         for entry in page.entries.iter().take_while(|entry| entry.position < end) {

@@ -4,8 +4,6 @@
 //! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
 //! caused, and the arrival of a transfer or an exchange, which the payer's chain reports.
 
-use std::collections::BTreeMap;
-
 use tributary_decisions::rights::Reader;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
@@ -76,24 +74,30 @@ pub fn page(
 /// Counts the events of all institutions. It takes whole blocks, so it does not tell their order.
 pub fn count(
     reader: &BlockReader,
+    of: Reader,
     from: BlockHeight,
     before: BlockHeight,
     window: IdWindow,
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<SlotCounts, ReadError> {
     let first = from.min(before).max(BlockHeight::new(1));
-    let mut counted = SlotCounts { counts: BTreeMap::new(), end: start_of(first) };
+    let mut counted = SlotCounts::empty(start_of(first));
+    let mut foreign = counted.clone();
     let mut outcomes = 0;
     for height in first.get()..before.get().min(first.get() + BLOCKS_PER_PAGE_MAX) {
         let block = history::block(reader, BlockHeight::new(height))?;
         let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
-        events(&block, arrivals, Reader::Unrestricted, 0).for_each(|it| counted.add(&it.payment));
+        for HistoryEntry { payment, .. } in events(&block, arrivals, Reader::Unrestricted, 0) {
+            let counts = if of.covers(payment.debit) { &mut counted } else { &mut foreign };
+            counts.add(&payment);
+        }
         counted.end = start_of(block.header.height.next());
         outcomes += block.outcome_count();
         if outcomes >= COUNTED_OUTCOMES_MAX || Downloads::are_late() {
             break;
         }
     }
+    counted.add_foreign(foreign.counts);
     Ok(counted)
 }
 
@@ -201,12 +205,17 @@ mod tests {
     }
 
     #[test]
-    fn a_count_has_the_events_of_its_blocks() {
+    fn a_count_has_the_events_of_its_blocks_and_hides_quiet_slots_from_strangers() {
         let (at, window) = (BlockHeight::new, IdWindow { back_ms: 100, ahead_ms: 20 });
         for (from, before, sum) in [(0, 4, 5), (1, 3, 2), (2, 4, 3), (u64::MAX, 4, 0)] {
-            let found = count(&reader(), at(from), at(before), window, &|| true).unwrap();
+            let found =
+                count(&reader(), Reader::Unrestricted, at(from), at(before), window, &|| true)
+                    .unwrap();
             assert_eq!((found.counts.values().sum::<u32>(), found.end.height()), (sum, at(before)));
         }
+        let stranger = Reader::Institution(InstitutionId::new(99));
+        let found = count(&reader(), stranger, at(0), at(4), window, &|| true).unwrap();
+        assert_eq!((found.counts.len(), found.groups.values().sum::<u32>()), (0, 5));
     }
 
     #[test]
