@@ -19,7 +19,6 @@ use tributary_database::texts::Commit;
 
 pub use self::groups::Arrival;
 use self::groups::{CHAINS_PER_LIMIT, Groups, ROUND_LATENCY_MAX, Ticket};
-use crate::limits::OLD_CHAIN_READ_INTERVAL;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// After one quick read, a cluster counts as nearby for this long.
@@ -59,19 +58,17 @@ impl Joiner {
     pub async fn probe_distance(&self, client: &Client) {
         let mut nearby_until = None;
         for turn in 0_usize.. {
-            let (chains, began, mut pause) = (client.chain_ids(), Instant::now(), PROBE_INTERVAL);
+            let (chains, began) = (client.chain_ids(), Instant::now());
             let user_chains = u32::try_from(chains.len() - 1).unwrap_or(u32::MAX);
-            if user_chains > CHAINS_PER_LIMIT {
+            if user_chains > CHAINS_PER_LIMIT && nearby_until < Some(began + NEARBY_TIME / 2) {
                 let read = client.epochs(chains[turn % chains.len()]);
                 // `ChainWatch` reports a chain that does not answer.
-                if Box::pin(read).await.is_err() {
-                    pause = OLD_CHAIN_READ_INTERVAL;
-                } else if began.elapsed() <= ROUND_LATENCY_MAX {
+                if Box::pin(read).await.is_ok() && began.elapsed() <= ROUND_LATENCY_MAX {
                     nearby_until = Some(began + NEARBY_TIME);
                 }
             }
             self.groups().nearby_chains = if nearby_until > Some(began) { user_chains } else { 0 };
-            sleep(pause).await;
+            sleep(PROBE_INTERVAL).await;
         }
     }
 
