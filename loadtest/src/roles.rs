@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use tributary_client::ChainId;
 use tributary_reports::status::{ANSWER_WAIT, Process, ProcessRole, http_get_within, status_of};
 use tributary_service::status::ProcessStatus;
-use tributary_types::ChainId;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
