@@ -282,10 +282,12 @@ impl ChainClient {
                 Ok(NodeReply::Error(error)) => {
                     retry_state.handle_node_error(&released::node_error(error))
                 }
-                // The chain now fetches clearing headroom, so a delayed earlier attempt could still pay.
+                // Clearing headroom and room in a channel return, so a delayed earlier attempt could still pay.
                 Ok(NodeReply::Submitted(it))
                     if retry_state.may_have_executed()
-                        && it.receipts.iter().any(|it| it.code == OutcomeCode::NoHeadroom) =>
+                        && it.receipts.iter().any(|it| {
+                            matches!(it.code, OutcomeCode::NoHeadroom | OutcomeCode::LimitReached)
+                        }) =>
                 {
                     return Err(RouterError::OutcomeUnknown(
                         "an earlier attempt has no answer".to_owned(),

@@ -15,8 +15,8 @@ use tributary_types::{AccountId, ChainId, PaymentRecord};
 /// Most unanswered transfers to one peer. The outbox also holds as many replies to the peer's.
 pub const WINDOW: usize = 4_000;
 const _: () = assert!(2 * WINDOW < OUTBOX_REQUESTS_MAX);
-/// No batch waits for a peer that has owed answers and sent nothing for so long.
-const SILENCE_MAX: Duration = Duration::from_secs(1);
+/// No batch waits for a peer that has owed answers and sent nothing for so long. An election is shorter.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// The source and destination of a transfer between chains. `None` for any other payment.
 #[must_use]

@@ -97,8 +97,7 @@ impl Client {
         }
         let mut batches = Vec::new();
         for (chain, requests) in by_chain {
-            let fitting = fitting_together(&requests, BATCH_PAYMENTS_MAX);
-            for part in requests.chunks(fitting.min(self.fitting_channels(&requests))) {
+            for part in requests.chunks(fitting_together(&requests, BATCH_PAYMENTS_MAX)) {
                 let (payments, owner_signatures) = split(part.iter());
                 let given = (0..).zip(part).filter_map(|(index, it)| Some((index, it.parts().1?)));
                 let mut terms = Vec::with_capacity(given.clone().count());

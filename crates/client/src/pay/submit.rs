@@ -134,7 +134,7 @@ impl Client {
     }
 
     /// How many of these requests may go together, so that their transfers fit each channel's window.
-    pub(super) fn fitting_channels(&self, requests: &[impl Submittable]) -> usize {
+    fn fitting_channels(&self, requests: &[impl Submittable]) -> usize {
         let mut counts = BTreeMap::<_, usize>::new();
         if requests.len() > WINDOW {
             let routes = &self.known_shape().routes;

@@ -11,8 +11,6 @@ use tributary_wire::node::NodeError;
 
 use super::OVERLOADED_RETRY_MS;
 
-/// Well below a router's timeout for one attempt, so that it learns that nothing was executed.
-const WAIT_MAX: Duration = Duration::from_secs(2);
 /// How often a waiting batch checks whether its peer has fallen silent.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -44,11 +42,15 @@ impl Pacer {
     ///
     /// # Errors
     /// [`NodeError::Overloaded`] if the wait is too long.
-    pub async fn admit(&self, batch: &Batch) -> Result<Option<Reservation<'_>>, NodeError> {
+    pub async fn admit(
+        &self,
+        batch: &Batch,
+        wait_max: Duration,
+    ) -> Result<Option<Reservation<'_>>, NodeError> {
         let Some(reservation) = self.reserve(batch) else { return Ok(None) };
         let (begin, mut changes) = (Instant::now(), self.windows.subscribe());
         while !reservation.is_admitted() {
-            if begin.elapsed() >= WAIT_MAX {
+            if begin.elapsed() >= wait_max {
                 return Err(NodeError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS });
             }
             tokio::select! {

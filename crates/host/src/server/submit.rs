@@ -5,7 +5,7 @@
 //! payment: the batch executes, and that payment's receipt reports it.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 use tributary_chain::Batch;
@@ -50,6 +50,7 @@ impl Admission {
         chain: &ChainHandle,
         batch: Batch,
         turn: Turn,
+        wait_for_room: Duration,
     ) -> Result<(Submitted, Vec<u32>), NodeError> {
         if let Turn::After(after) = &turn
             && after.len() > EARLIER_BATCHES_MAX
@@ -83,14 +84,11 @@ impl Admission {
         };
         let batch = self.verify(batch, owners).await?;
         let keyed = keyed_items(&batch);
-        let room = match turn {
-            Turn::After(_) => chain.published.pacer.admit(&batch).await.inspect_err(|error| {
+        let room =
+            chain.published.pacer.admit(&batch, wait_for_room).await.inspect_err(|error| {
                 measure::overloaded(chain.chain);
                 give_back(error);
-            })?,
-            // Another validator may have proposed it already.
-            Turn::Watched(_) => None,
-        };
+            })?;
         let submitted = chain.submit(batch, turn, received).await.inspect_err(give_back)?;
         drop(room);
         let reused = self.duplicates.compare(chain, &submitted, &keyed).await?;

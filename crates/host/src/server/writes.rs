@@ -1,6 +1,7 @@
 //! Handles a node's write requests: batches from routers, and deliveries from relays.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tributary_chain::{Batch, Delivery};
 use tributary_transport::Identity;
@@ -11,6 +12,9 @@ use tributary_wire::node::{NodeError, NodeReply};
 use super::{Server, access, deliver};
 use crate::chain::Turn;
 
+/// Well below a router's timeout for one attempt, so that it learns that nothing was executed.
+const ROOM_WAIT_MAX: Duration = Duration::from_secs(2);
+
 impl Server {
     pub(super) async fn submit(
         &self,
@@ -20,7 +24,7 @@ impl Server {
     ) -> Result<NodeReply, NodeError> {
         let (chain, share) = (&*self.chain(batch.chain)?, self.trust.share_of(caller));
         let (submitted, reused) =
-            self.admission.submit(&share, chain, batch, Turn::After(after)).await?;
+            self.admission.submit(&share, chain, batch, Turn::After(after), ROOM_WAIT_MAX).await?;
         Ok(NodeReply::Submitted(submitted.with_reused(&reused)))
     }
 
@@ -32,7 +36,9 @@ impl Server {
     ) -> Result<NodeReply, NodeError> {
         let (chain, share) = (&*self.chain(batch.chain)?, self.trust.share_of(caller));
         let turn = watch_above.map_or(Turn::After(Vec::new()), Turn::Watched);
-        let (submitted, reused) = self.admission.submit(&share, chain, batch, turn).await?;
+        // The router repeats the batch at other validators, so a copy that waited here could pay after its answer.
+        let (submitted, reused) =
+            self.admission.submit(&share, chain, batch, turn, Duration::ZERO).await?;
         let proved =
             self.queries.receipts.prove(chain, submitted, reused).await.map_err(|error| {
                 NodeError::Unavailable(format!("the batch is executed, but has no proof: {error}"))
