@@ -15,7 +15,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn more_transfers_than_a_channel_holds_all_commit_in_both_directions() {
-    let cluster = Cluster::up(SMALL);
+    check(SMALL).await;
+}
+
+async fn check(options: &[&str]) {
+    let cluster = Cluster::up(options);
     let client = cluster.client().await.with_deadline(WAIT);
     let [a, b] = two_customers(&client, "a", |line| cluster.says(line, 0, &[])).await;
     tokio::join!(fund(&client, a), fund(&client, b));
@@ -37,5 +41,12 @@ async fn more_transfers_than_a_channel_holds_all_commit_in_both_directions() {
     while [balance(a).await, balance(b).await] != expected {
         assert!(Instant::now() < deadline, "some transfers have not arrived");
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+mod long {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn more_transfers_than_a_channel_holds_all_commit_under_bft() {
+        super::check(&["--engine", "bft", "--chains", "2", "--relays", "1"]).await;
     }
 }

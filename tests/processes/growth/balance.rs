@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use tributary_client::{AccountId, Amount, Client, NewUser, PaymentDraft};
 
 use crate::cluster::{Cluster, SMALL};
+use crate::institutions::add_institution;
 
 /// The period has the whole test, however slow the machine is.
 const BALANCE: &str = "chain balance --over 1h --idle-below 0";
@@ -47,6 +48,8 @@ async fn the_load_of_a_hot_chain_is_spread_once() {
 
     assert_eq!(load(&client, &accounts, 8).await, [2000, 0]);
     cluster.says("chain balance --over 1h", 0, &["nearly idle"]);
+    let (_, other_institution) = add_institution(&cluster, "bravo", 2);
+    other_institution.says("chain balance --over 1h", 0, &["(2000 events)"]);
     cluster.says("placement add --purpose payroll --chains 1", 0, &[]);
     cluster.says(BALANCE, 0, &["Chain 1 stays hot", "placement rules"]);
     cluster.says("placement end 1", 0, &[]);
