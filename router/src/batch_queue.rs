@@ -306,7 +306,8 @@ impl BatchSender {
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
             transfers += self.transfers_in(&queued.part);
-            if transfers > WINDOW
+            // A full window would have to wait until its channel is empty.
+            if transfers > WINDOW / 2
                 || !builder.has_room_for(&queued.part, queued.summary)
                 || self.must_go_alone(&queued)
             {

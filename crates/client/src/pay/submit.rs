@@ -133,17 +133,19 @@ impl Client {
         )
     }
 
-    /// How many of these requests may go together, so that their transfers fit each channel's window.
+    /// How many of these requests may go together, so that their transfers take at most half of a
+    /// channel's window. A full window would have to wait until the channel is empty.
     fn fitting_channels(&self, requests: &[impl Submittable]) -> usize {
         let mut counts = BTreeMap::<_, usize>::new();
-        if requests.len() > WINDOW {
+        let half = WINDOW / 2;
+        if requests.len() > half {
             let routes = &self.known_shape().routes;
             let payments = requests.iter().map(|it| it.parts().0);
             for channel in payments.filter_map(|it| channel_of(it.debit, it.credit, routes)) {
                 *counts.entry(channel).or_default() += 1;
             }
         }
-        if counts.values().any(|count| *count > WINDOW) { WINDOW } else { usize::MAX }
+        if counts.values().any(|count| *count > half) { half } else { usize::MAX }
     }
 
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time
