@@ -138,6 +138,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "ExchangeProof", NEW_REPLY),
     ("Query", "RefundedExchange", NEW_REQUEST),
     ("AnswerValue", "RefundedExchange", NEW_REPLY),
+    ("Query", "SlotCounts", NEW_REQUEST),
+    ("AnswerValue", "SlotCounts", NEW_REPLY),
     ("Query", "Compliance", NEW_REQUEST),
     ("AnswerValue", "Compliance", NEW_REPLY),
     ("NodeRequest", "SealedPages", "needs rules version 8"),
