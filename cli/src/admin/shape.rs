@@ -9,6 +9,7 @@ mod engine;
 pub mod moves;
 mod operations;
 pub(crate) mod operator_orders;
+mod placed_slots;
 mod placement;
 mod stuck;
 mod validators;

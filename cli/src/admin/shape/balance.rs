@@ -19,7 +19,7 @@ use self::measure::{Measurement, SEEN_SHARE_MIN, measure};
 use self::plan::{Load, Problem};
 use super::drains::{Drains, Wish};
 use super::operator_orders::{Options, check_first_use, read, user_chains};
-use super::{moves, placement};
+use super::{moves, placed_slots};
 use crate::commands::word;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print, print_line};
@@ -147,7 +147,7 @@ async fn problem(
         load,
         chains,
         moving: shape.moves.iter().flat_map(|open| open.ranges.clone()).collect(),
-        rules: placement::binding_rules(client).await?.into_values().collect(),
+        rules: placed_slots::binding_rules(client).await?.into_values().collect(),
         tolerance: f64::from(arguments.tolerance) / 100.0,
         idle_below: f64::from(arguments.idle_below).max(OUTCOMES_MIN / seconds),
     })

@@ -20,7 +20,7 @@ use super::drains::{Drains, Wish, emptied};
 use super::operator_orders::{
     Options, check_first_use, order, read, upgrade_added_chains, user_chains, watch,
 };
-use super::placement;
+use super::placed_slots;
 use super::stuck::{Stuck, why_frozen, why_never};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
@@ -56,7 +56,7 @@ impl Wanted {
     ) -> Result<Vec<SlotRange>> {
         check_no_aborted_group(shape)?;
         let (first, future) = (&client.genesis().routes, future_table(shape)?);
-        let numbered = placement::binding_rules(client).await?;
+        let numbered = placed_slots::binding_rules(client).await?;
         let rules: Vec<_> = numbered.values().cloned().collect();
         let share = |givers: &[ChainId], receiver: ChainId| {
             let ranges = plan::share_under(&future, &rules, givers, receiver);
@@ -97,7 +97,7 @@ impl Wanted {
             );
         }
         if !ranges.is_empty() {
-            remarks.extend(placement::warnings(&future, &numbered, &ranges));
+            remarks.extend(placed_slots::warnings(&future, &numbered, &ranges));
             remarks.iter().for_each(|remark| tell(remark));
         }
         Ok(ranges)

@@ -1,6 +1,6 @@
 //! `placement add`, `list` and `end`. The rules are read with their proof.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -12,9 +12,8 @@ use tributary_client::{
     PlacementEntry, ShapeChange, ShapeProof, Slot, SlotRange, wall_clock,
 };
 use tributary_database::names::NewName;
-use tributary_routing::RouteTable;
 use tributary_routing::placement::PLACEMENT_RULES_MAX;
-use tributary_routing::plan::{RuleSlots, allowed_on, slots_of};
+use tributary_routing::plan::slots_of;
 
 use super::moves;
 use super::operator_orders::{OLD_RULES, check_first_use, read, user_chains};
@@ -125,38 +124,6 @@ pub async fn check_purpose(client: &Client, purpose: AccountName) -> Result<()> 
         "no rule names the purpose {purpose}: see `placement list`"
     );
     Ok(())
-}
-
-/// The slots of the active and the scheduled rules, by the rule's number.
-pub async fn binding_rules(client: &Client) -> Result<BTreeMap<u64, RuleSlots>> {
-    let Some(shape) = client.admin().prove_shape().await? else { return Ok(BTreeMap::new()) };
-    // The HF chain's time counts too, in case this machine's clock is behind.
-    let now = wall_clock().max(shape.routes.header.time);
-    let entries = shape.placement.into_iter();
-    let binding = entries.filter(|it| !it.is_ended && it.rule.until.is_none_or(|end| now < end));
-    Ok(binding.map(|it| (it.number, it.rule.slots)).collect())
-}
-
-/// One warning for each rule and each chain outside it that these moves give some of its slots.
-pub fn warnings(
-    table: &RouteTable,
-    rules: &BTreeMap<u64, RuleSlots>,
-    moved: &[SlotRange],
-) -> Vec<String> {
-    let mut lines = Vec::new();
-    for chain in moved.iter().map(|range| range.chain).collect::<BTreeSet<_>>() {
-        for (number, rule) in rules {
-            let allowed = allowed_on(table, std::slice::from_ref(rule), chain);
-            let mut slots = moved.iter().filter(|it| it.chain == chain).flat_map(|it| it.slots());
-            if slots.any(|slot| !allowed[usize::from(slot.get())]) {
-                lines.push(format!(
-                    "warning: slots of placement rule {number} go to chain {chain}, which is not one \
-                     of its chains. Their accounts move too, and the rule will open new ones there."
-                ));
-            }
-        }
-    }
-    lines
 }
 
 async fn proved(client: &Client) -> Result<Box<ShapeProof>> {

@@ -8,7 +8,7 @@ use serde::Serialize;
 use tributary_client::Parameters;
 use tributary_ledger::limits::{CHAINS_MAX, ROWS_MAX, UNSEALED_MAX};
 
-use super::SizeArguments;
+use super::arguments::SizeArguments;
 use super::costs::Costs;
 
 /// One chain is the HF chain.
