@@ -24,8 +24,8 @@ async fn check(options: &[&str]) {
     let [a, b] = two_customers(&client, "a", |line| cluster.says(line, 0, &[])).await;
     tokio::join!(fund(&client, a), fund(&client, b));
     let balance = async |account| {
-        let view = client.account(account).await.unwrap().unwrap().value;
-        view.balance.to_string().parse::<usize>().unwrap()
+        let view = client.account(account).await.expect("an answer").expect("an account").value;
+        view.balance.to_string().parse::<usize>().expect("a number")
     };
     let expected = [balance(a).await + TRANSFERS, balance(b).await - TRANSFERS];
 
@@ -34,7 +34,7 @@ async fn check(options: &[&str]) {
     });
     let results = tokio::join!(client.submit(&forth), client.submit(&back));
     for result in results.0.into_iter().chain(results.1) {
-        let code = result.unwrap().receipt.code;
+        let code = result.expect("an outcome").receipt.code;
         assert!(code == OutcomeCode::InTransit || code.is_committed(), "{code:?}");
     }
     let deadline = Instant::now() + WAIT;
