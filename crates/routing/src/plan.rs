@@ -11,18 +11,14 @@ use crate::table::RouteTable;
 /// The slots of a placement rule: the first and the last of each range.
 pub type RuleSlots = Vec<(Slot, Slot)>;
 
-/// For each slot, whether it may go to this chain. A rule's slots stay on the chains that have some
-/// of them.
+/// For each slot, whether it is outside all these rules. Automatic plans move only such slots.
 #[must_use]
-pub fn allowed_on(table: &RouteTable, rules: &[RuleSlots], chain: ChainId) -> Vec<bool> {
-    let own: Vec<_> = table.user_ranges().iter().filter(|range| range.chain == chain).collect();
-    let is_here =
-        |&(first, last): &(Slot, Slot)| own.iter().any(|it| it.first <= last && first <= it.last);
-    let mut allowed = vec![true; usize::from(Slot::COUNT)];
-    for (first, last) in rules.iter().filter(|rule| !rule.iter().any(is_here)).flatten() {
-        allowed[usize::from(first.get())..=usize::from(last.get())].fill(false);
+pub fn unplaced<'a>(rules: impl IntoIterator<Item = &'a RuleSlots>) -> Vec<bool> {
+    let mut unplaced = vec![true; usize::from(Slot::COUNT)];
+    for (first, last) in rules.into_iter().flatten() {
+        unplaced[usize::from(first.get())..=usize::from(last.get())].fill(false);
     }
-    allowed
+    unplaced
 }
 
 /// [`share_under`] no placement rules.
@@ -31,8 +27,8 @@ pub fn share(table: &RouteTable, givers: &[ChainId], receiver: ChainId) -> Vec<S
     share_under(table, &[], givers, receiver)
 }
 
-/// `receiver` takes slots from the fullest of `givers`, until it has about as many or the rules allow
-/// no more.
+/// `receiver` takes slots from the fullest of `givers`, until it has about as many or only the slots
+/// of rules are left.
 #[must_use]
 pub fn share_under(
     table: &RouteTable,
@@ -40,7 +36,7 @@ pub fn share_under(
     givers: &[ChainId],
     receiver: ChainId,
 ) -> Vec<SlotRange> {
-    let allowed = allowed_on(table, rules, receiver);
+    let allowed = unplaced(rules);
     let mut offers = BTreeMap::<ChainId, (usize, Vec<Slot>)>::new();
     for giver in givers.iter().filter(|chain| **chain != receiver) {
         let slots = slots_of(table, *giver);
@@ -68,7 +64,7 @@ pub fn drain(table: &RouteTable, giver: ChainId, receivers: &[ChainId]) -> Optio
 
 /// The emptiest of `receivers` take all slots of `giver`. `None` if there is no other chain.
 ///
-/// A slot leaves the chains of its rules only if they allow none of `receivers`.
+/// A rule's slots go to the receivers that already have some of them, if there are any.
 #[must_use]
 pub fn drain_under(
     table: &RouteTable,
@@ -78,11 +74,11 @@ pub fn drain_under(
 ) -> Option<Vec<SlotRange>> {
     let others = receivers.iter().filter(|chain| **chain != giver);
     let mut counts: BTreeMap<_, _> = others.map(|it| (*it, slots_of(table, *it).len())).collect();
-    let allowed: Vec<_> = counts.keys().map(|it| (*it, allowed_on(table, rules, *it))).collect();
+    let fits: Vec<_> = counts.keys().map(|it| (*it, fits_on(table, rules, *it))).collect();
     // The slots with the fewest choices come first, so that the others can even the chains out.
     let mut groups = BTreeMap::<(usize, Vec<ChainId>), Vec<Slot>>::new();
     for slot in slots_of(table, giver) {
-        let fitting = allowed.iter().filter(|it| it.1[usize::from(slot.get())]);
+        let fitting = fits.iter().filter(|it| it.1[usize::from(slot.get())]);
         let mut choices: Vec<ChainId> = fitting.map(|it| it.0).collect();
         if choices.is_empty() {
             choices.extend(counts.keys());
@@ -119,6 +115,14 @@ pub fn slots_of(table: &RouteTable, chain: ChainId) -> Vec<Slot> {
     own.flat_map(|range| range.slots()).collect()
 }
 
+/// For each slot, whether this chain has some slots of every rule that covers it.
+fn fits_on(table: &RouteTable, rules: &[RuleSlots], chain: ChainId) -> Vec<bool> {
+    let own: Vec<_> = table.user_ranges().iter().filter(|range| range.chain == chain).collect();
+    let is_here =
+        |&(first, last): &(Slot, Slot)| own.iter().any(|it| it.first <= last && first <= it.last);
+    unplaced(rules.iter().filter(|rule| !rule.iter().any(is_here)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -149,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_slots_of_a_rule_stay_on_its_chains_unless_the_last_is_drained() {
+    fn the_slots_of_a_rule_stay_unless_their_chain_is_drained() {
         let [one, _, _, five] = CHAINS;
         let table = RouteTable::even(1, &CHAINS[..3], ChainId::new(4)).unwrap();
         let rule = |first, last| [vec![(Slot::new(first).unwrap(), Slot::new(last).unwrap())]];
@@ -159,6 +163,8 @@ mod tests {
         assert_eq!(share_under(&shared, &rules, &CHAINS, five), []);
         assert!(!seems_partly_drained(&table, &shared, one));
         assert_eq!(share_under(&table, &rule(0, 16_383), &CHAINS, five), []);
+        let moved = table.with(&SlotRange::join([(Slot::new(10).unwrap(), five)])).unwrap();
+        assert_eq!(share_under(&moved, &rule(0, 5_460), &[one], five), []);
 
         let drained = |last| {
             let ranges = drain_under(&table, &rule(0, last), one, &CHAINS[..3]).unwrap();

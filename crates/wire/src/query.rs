@@ -304,6 +304,7 @@ pub enum AnswerValue {
 }
 
 /// The number of events in some blocks, by the slot of the account that routes each payment.
+/// An arrival from another chain counts too, for the payee's slot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotCounts {
     /// `None` stands for payments without a customer.
@@ -338,7 +339,10 @@ impl SlotCounts {
     }
 
     pub fn add(&mut self, payment: &Payment) {
-        let account = routing_account(payment.debit, payment.credit);
+        self.add_for(routing_account(payment.debit, payment.credit));
+    }
+
+    pub fn add_for(&mut self, account: AccountId) {
         *self.counts.entry(account.slot().filter(|_| account.is_user())).or_default() += 1;
     }
 }

@@ -34,7 +34,11 @@ fn no_plan_fills_a_chain_whose_drain_was_aborted() {
     fs::write(&notes, "{").unwrap();
     let unnoted = ["cannot read", "Chain 2 gets no slots, because it has lost its first slots"];
     cluster.says("chain drain 3 --dry-run", 0, &unnoted);
+    // Balancing makes no such guess.
+    let balance = || cluster.json(&["chain", "balance", "--dry-run"]);
+    assert_eq!(balance()["chains"][1]["takes_part"], true);
     fs::write(&notes, noted).unwrap();
+    assert_eq!(balance()["chains"][1]["takes_part"], false);
 
     let avoided = "Chain 2 gets no slots, because its drain was aborted";
     cluster.says("chain drain 3", 0, &[avoided, "2 active 4922", "3 active 0"]);

@@ -74,7 +74,9 @@ fn plans_leave_the_slots_of_a_rule_alone_and_explicit_moves_warn() {
     cluster.says("chain split 1 --into 4", 0, &[stay, "1 active 8192 0-8191"]);
     cluster.says("chain drain 1 --dry-run", 0, &[warning]);
     cluster.says("chain move --slots 8191 --to 4", 0, &[warning, "4 active 4097"]);
-    cluster.says("chain drain 1 --dry-run", 0, &["0-8190 8191 1 4"]);
+    cluster.says("chain split 1 --into 4", 0, &[stay, "4 active 4097"]);
+    cluster.says("chain move --slots 8190 --to 4 --dry-run", 0, &[warning]);
+    cluster.says("chain drain 1 --dry-run", 0, &[warning, "0-8190 8191 1 4"]);
 }
 
 #[test]

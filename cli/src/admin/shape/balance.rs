@@ -127,9 +127,9 @@ async fn problem(
                 Some("it has no slots, or is giving all away".to_owned())
             }
             ChainStatus::Active if !measured.contains_key(&chain) => Some("it is new".to_owned()),
-            ChainStatus::Active => {
-                drains.objection(&client.genesis().routes, &table, chain).map(str::to_owned)
-            }
+            // Only a note counts, because in the route table a plain move can look like a drain.
+            ChainStatus::Active => (drains.wish(chain) == Some(Wish::Drain))
+                .then(|| "its drain was aborted".to_owned()),
             status => Some(format!("it is {}", word(status))),
         };
         match objection {
@@ -163,8 +163,8 @@ fn check_seen(problem: &Problem, measured: &Measurements) -> Result<()> {
     match measured.iter().find(|(chain, it)| hot.contains(chain) && !it.tells_slots()) {
         Some((chain, measurement)) => bail!(
             "chain {chain} is hot, but the counted payments are only {:.0} % of its load, and a plan \
-             needs {:.0} %. Nothing was ordered. The rest are operations, repetitions and arriving \
-             transfers, and with nodes or routers up to release 0.3 other institutions' payments. \
+             needs {:.0} %. Nothing was ordered. The rest are operations and retries, and with nodes \
+             or routers up to release 0.3 arriving transfers and other institutions' payments. \
              `chains split {chain} --into CHAIN` moves slots by their number",
             (measurement.seen_share() * 100.0).floor(),
             SEEN_SHARE_MIN * 100.0

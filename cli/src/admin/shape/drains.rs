@@ -50,7 +50,7 @@ impl Drains {
         self.wishes.get(&chain).copied()
     }
 
-    /// Why a chain that has slots in `table` should get no more. `first` is the genesis' table.
+    /// Why a drain should not fill a chain that has slots in `table`. `first` is the genesis' table.
     pub fn objection(
         &self,
         first: &RouteTable,
@@ -61,7 +61,7 @@ impl Drains {
             Some(Wish::Drain) => Some("its drain was aborted"),
             Some(Wish::Keep) => None,
             None => plan::seems_partly_drained(first, table, chain)
-                .then_some("it has lost its first slots, as in an aborted drain"),
+                .then_some("it has lost its first slots, by a move or an unfinished drain"),
         }
     }
 

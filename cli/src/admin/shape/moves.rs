@@ -97,7 +97,7 @@ impl Wanted {
             );
         }
         if !ranges.is_empty() {
-            remarks.extend(placed_slots::warnings(&future, &numbered, &ranges));
+            remarks.extend(placed_slots::warnings(&numbered, &ranges));
             remarks.iter().for_each(|remark| tell(remark));
         }
         Ok(ranges)

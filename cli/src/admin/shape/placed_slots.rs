@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use tributary_client::{Client, SlotRange, wall_clock};
-use tributary_routing::RouteTable;
-use tributary_routing::plan::{RuleSlots, allowed_on};
+use tributary_routing::plan::{RuleSlots, unplaced};
 
 /// The slots of the active and the scheduled rules, by the rule's number.
 pub async fn binding_rules(client: &Client) -> Result<BTreeMap<u64, RuleSlots>> {
@@ -17,23 +16,18 @@ pub async fn binding_rules(client: &Client) -> Result<BTreeMap<u64, RuleSlots>> 
     Ok(binding.map(|it| (it.number, it.rule.slots)).collect())
 }
 
-/// One warning for each rule and each chain outside it that these moves give some of its slots.
-pub fn warnings(
-    table: &RouteTable,
-    rules: &BTreeMap<u64, RuleSlots>,
-    moved: &[SlotRange],
-) -> Vec<String> {
+/// One warning for each rule and each chain that these moves give some of its slots.
+pub fn warnings(rules: &BTreeMap<u64, RuleSlots>, moved: &[SlotRange]) -> Vec<String> {
     let mut lines = Vec::new();
-    for chain in moved.iter().map(|range| range.chain).collect::<BTreeSet<_>>() {
-        for (number, rule) in rules {
-            let allowed = allowed_on(table, std::slice::from_ref(rule), chain);
-            let mut slots = moved.iter().filter(|it| it.chain == chain).flat_map(|it| it.slots());
-            if slots.any(|slot| !allowed[usize::from(slot.get())]) {
-                lines.push(format!(
-                    "warning: slots of placement rule {number} go to chain {chain}, which is not one \
-                     of its chains. Their accounts move too, and the rule will open new ones there."
-                ));
-            }
+    for (number, rule) in rules {
+        let free = unplaced([rule]);
+        let placed =
+            moved.iter().filter(|it| it.slots().any(|slot| !free[usize::from(slot.get())]));
+        for chain in placed.map(|range| range.chain).collect::<BTreeSet<_>>() {
+            lines.push(format!(
+                "warning: slots of placement rule {number} go to chain {chain}. Their accounts move \
+                 too, and the rule will open new ones there."
+            ));
         }
     }
     lines

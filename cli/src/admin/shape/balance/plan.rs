@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use tributary_client::{ChainId, Slot, SlotRange};
 use tributary_routing::RouteTable;
-use tributary_routing::plan::{RuleSlots, allowed_on};
+use tributary_routing::plan::{RuleSlots, unplaced};
 
 pub const SLOTS: usize = Slot::COUNT as usize;
 /// Most moves of one plan. Each adds at most two ranges to the route table.
@@ -48,7 +48,7 @@ pub struct Problem {
     pub chains: Vec<ChainId>,
     /// The slots of the moves under way.
     pub moving: Vec<SlotRange>,
-    /// The slots of each placement rule. They stay on the chains that have some of them.
+    /// The slots of each placement rule. They do not move.
     pub rules: Vec<RuleSlots>,
     /// How far above the mean a chain may be, as a fraction of it.
     pub tolerance: f64,
@@ -84,9 +84,9 @@ impl Problem {
         SlotRange::join(owners.filter(|(slot, chain)| !self.table.owns(*chain, *slot)))
     }
 
-    /// For each slot, whether it may go to this chain.
-    fn allowed_on(&self, chain: ChainId) -> Vec<bool> {
-        let mut allowed = allowed_on(&self.table, &self.rules, chain);
+    /// For each slot, whether it may move.
+    fn allowed(&self) -> Vec<bool> {
+        let mut allowed = unplaced(&self.rules);
         for range in &self.moving {
             allowed[indexes(range.first, range.last)].fill(false);
         }
@@ -107,7 +107,7 @@ struct Planner<'a> {
     threshold: f64,
     /// At each index, the load of all slots before it.
     sums: Vec<f64>,
-    allowed: BTreeMap<ChainId, Vec<bool>>,
+    allowed: Vec<bool>,
     owners: Vec<ChainId>,
     loads: BTreeMap<ChainId, f64>,
     ranges: isize,
@@ -126,7 +126,7 @@ impl<'a> Planner<'a> {
             mean: problem.mean(),
             threshold: problem.threshold(),
             sums,
-            allowed: chains.iter().map(|it| (*it, problem.allowed_on(*it))).collect(),
+            allowed: problem.allowed(),
             owners: all_slots().map(|slot| table.chain_of(slot)).collect(),
             loads: chains.iter().map(|it| (*it, load.of_chain(table, *it))).collect(),
             ranges: table.user_ranges().len().cast_signed(),
@@ -168,7 +168,7 @@ impl<'a> Planner<'a> {
             let effort = self.added_ranges(step) as f64 + step.slots.len() as f64 / SLOTS_PER_RANGE;
             (self.load_of(&step.slots) - wanted).abs() + effort * self.margin() / 16.0
         };
-        let runs = self.movable_runs(giver, receiver);
+        let runs = self.movable_runs(giver);
         let candidates = runs.into_iter().flat_map(|run| self.candidates(run, wanted));
         let steps = candidates.map(|slots| Step { slots, giver, receiver }).filter(is_useful);
         let priced = steps.map(|step| (cost(&step), step));
@@ -177,8 +177,8 @@ impl<'a> Planner<'a> {
 
     /// A chain keeps its lowest slot, because it would otherwise look like one whose drain was aborted.
     /// It also keeps its hottest slot if that would make any chain hot.
-    fn movable_runs(&self, giver: ChainId, receiver: ChainId) -> Vec<Range<usize>> {
-        let (loads, allowed) = (&self.problem.load.of_slots, &self.allowed[&receiver]);
+    fn movable_runs(&self, giver: ChainId) -> Vec<Range<usize>> {
+        let (loads, allowed) = (&self.problem.load.of_slots, &self.allowed);
         let own = (0..SLOTS).filter(|slot| self.owners[*slot] == giver);
         let hottest = own.clone().max_by(|one, other| loads[*one].total_cmp(&loads[*other]));
         let kept = hottest.filter(|slot| loads[*slot] > self.mean);

@@ -56,13 +56,13 @@ fn a_hot_slot_stays_and_the_others_leave_its_chain() {
 }
 
 #[test]
-fn the_slots_of_a_rule_move_only_among_its_chains() {
+fn the_slots_of_a_rule_stay_even_if_a_cool_chain_has_some() {
     let mut problem = problem(3, &[(0, 5460, 9000.0)]);
     let rule = |last| vec![vec![(Slot::new(0).unwrap(), Slot::new(last).unwrap())]];
     problem.rules = rule(5460);
     assert_eq!(problem.plan(), []);
     problem.rules = rule(6000);
-    assert_eq!(problem.plan().iter().map(|it| it.chain.get()).collect::<Vec<_>>(), [2]);
+    assert_eq!(problem.plan(), []);
 }
 
 #[test]
@@ -122,10 +122,7 @@ fn every_plan_helps_keeps_the_rules_and_is_the_last() {
             assert!(before.moving.iter().all(|it| it.within(slots).is_none()), "seed {seed}");
         }
         for &(first, last) in before.rules.iter().flatten() {
-            let ruled = || SlotRange { first, last, chain: ChainId::default() }.slots();
-            let mut owners: Vec<_> = ruled().map(|it| before.table.chain_of(it)).collect();
-            owners.dedup();
-            assert!(ruled().all(|it| owners.contains(&after.table.chain_of(it))), "seed {seed}");
+            assert!(plan.iter().all(|it| it.last < first || last < it.first), "seed {seed}");
         }
     }
     assert!(plans >= 40, "only {plans} seeds move anything");

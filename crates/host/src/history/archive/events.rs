@@ -59,7 +59,8 @@ pub fn page(
             return Ok(Events { more_from: Some(time), ..page });
         }
         let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
-        for entry in events(&block, arrivals, of, page.next.index()) {
+        let entries = events_and_arrivals(&block, arrivals, of, page.next.index());
+        for (entry, _) in entries.filter(|(_, is_arrival)| !is_arrival) {
             if page.entries.len() == limit {
                 return Ok(Events { next: entry.position, more_from: Some(time), ..page });
             }
@@ -71,7 +72,8 @@ pub fn page(
     Ok(page)
 }
 
-/// Counts the events of all institutions. It takes whole blocks, so it does not tell their order.
+/// Counts the events and arrivals of all institutions. It takes whole blocks, so it does not tell
+/// their order.
 pub fn count(
     reader: &BlockReader,
     of: Reader,
@@ -87,9 +89,11 @@ pub fn count(
     for height in first.get()..before.get().min(first.get() + BLOCKS_PER_PAGE_MAX) {
         let block = history::block(reader, BlockHeight::new(height))?;
         let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
-        for HistoryEntry { payment, .. } in events(&block, arrivals, Reader::Unrestricted, 0) {
-            let counts = if of.covers(payment.debit) { &mut counted } else { &mut foreign };
-            counts.add(&payment);
+        let entries = events_and_arrivals(&block, arrivals, Reader::Unrestricted, 0);
+        for (HistoryEntry { payment, .. }, is_arrival) in entries {
+            let account = if is_arrival { payment.credit } else { payment.debit };
+            let counts = if of.covers(account) { &mut counted } else { &mut foreign };
+            if is_arrival { counts.add_for(account) } else { counts.add(&payment) }
         }
         counted.end = start_of(block.header.height.next());
         outcomes += block.outcome_count();
@@ -113,12 +117,13 @@ fn start_of(height: BlockHeight) -> Position {
     Position::new(height, 0).expect("no chain has 2^40 blocks")
 }
 
-fn events(
+/// Each entry comes with whether it is an arrival.
+fn events_and_arrivals(
     block: &Block,
     arrivals: Arrivals,
     of: Reader,
     first: u32,
-) -> impl Iterator<Item = HistoryEntry> {
+) -> impl Iterator<Item = (HistoryEntry, bool)> {
     let outcomes = (first..).map_while(|index| Some((index, block.outcome(index)?)));
     outcomes.filter_map(move |(index, (subject, receipt))| {
         let Subject::Payment(record) = subject else { return None };
@@ -140,14 +145,10 @@ fn events(
                 && payment.debit.is_user()
                 && arrivals.contains(record)
                 || receipt.exchange_step() == Some(ExchangeStep::Arrived));
-        let is_event = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
+        let is_covered = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
         let (position, time) = (block.position(index as usize)?, block.header.time);
-        (is_event && !is_arrival).then_some(HistoryEntry {
-            position,
-            time,
-            payment,
-            receipt: *receipt,
-        })
+        let entry = HistoryEntry { position, time, payment, receipt: *receipt };
+        is_covered.then_some((entry, is_arrival))
     })
 }
 
@@ -159,11 +160,13 @@ pub const fn only(account: AccountId) -> Reader {
 
 #[cfg(test)]
 mod tests {
-    use tributary_types::{AccountClass, InstitutionId, OutcomeCode, PaymentId, TimeMs};
+    use tributary_types::{
+        AccountClass, InstitutionId, OutcomeCode, PaymentId, Receipt, Slot, TimeMs,
+    };
 
     use super::*;
     use crate::history::archive::block::samples::{
-        account, committed, pending, replica_with, stored_block,
+        account, committed, payment, pending, replica_with, stored_block, stored_block_of,
     };
 
     const LAST: BlockHeight = BlockHeight::new(3);
@@ -216,6 +219,24 @@ mod tests {
         let stranger = Reader::Institution(InstitutionId::new(99));
         let found = count(&reader(), stranger, at(0), at(4), window, &|| true).unwrap();
         assert_eq!((found.counts.len(), found.groups.values().sum::<u32>()), (0, 5));
+    }
+
+    #[test]
+    fn an_arrival_is_no_event_but_counts_for_the_slot_of_its_payee() {
+        let (at, window) = (BlockHeight::new, IdWindow { back_ms: 100, ahead_ms: 20 });
+        let (bank, slot) = (InstitutionId::new(2), Slot::new(300).unwrap());
+        let mut leg = payment(PaymentId::new(TimeMs::new(1), [1; 10]));
+        leg.kind = PaymentKind::Transfer;
+        leg.credit = AccountId::named(AccountClass::User, bank, &"ann".parse().unwrap(), slot);
+        let receipt =
+            Receipt::refused(OutcomeCode::Committed, ExchangeStep::Arrived.to_detail(leg.id));
+        let reader = replica_with(&[stored_block_of(1, 10, vec![], vec![(leg, receipt)])]);
+        let [own, foreign] = [bank, InstitutionId::new(1)].map(|it| {
+            count(&reader, Reader::Institution(it), at(1), at(2), window, &|| true).unwrap()
+        });
+        assert_eq!((own.counts[&Some(slot)], foreign.counts.len(), foreign.groups[&1]), (1, 0, 1));
+        let from = EventsFrom::Position(Position::NONE);
+        assert!(page(&reader, Reader::Unrestricted, from, at(1), 9).unwrap().entries.is_empty());
     }
 
     #[test]
