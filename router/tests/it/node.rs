@@ -34,6 +34,8 @@ pub enum Fault {
     Hold,
     /// Refuses every item as `moved`, with this version of the route table.
     Moved(u64),
+    /// Refuses every item with this code.
+    Refuse(OutcomeCode),
     /// Gets version 8 of the rules, and answers `Overloaded`.
     Upgrade,
 }
@@ -163,7 +165,8 @@ impl Node {
         match fault {
             Err(error) | Ok(Some(Fault::Error(error))) => NodeReply::Error(error),
             Ok(None) => self.execute(&received),
-            Ok(Some(Fault::Moved(version))) => Self::refuse_as_moved(&received, version),
+            Ok(Some(Fault::Moved(version))) => Self::refuse(&received, OutcomeCode::Moved, version),
+            Ok(Some(Fault::Refuse(code))) => Self::refuse(&received, code, 0),
             Ok(Some(Fault::Upgrade)) => {
                 self.world.with(chain, |state| state.is_upgraded = true);
                 NodeReply::Error(NodeError::Overloaded { retry_after_ms: 0 })
@@ -203,14 +206,13 @@ impl Node {
         })
     }
 
-    fn refuse_as_moved(received: &Received, version: u64) -> NodeReply {
-        let detail = Amount::new(u128::from(version));
-        let moved = Receipt::refused(OutcomeCode::Moved, detail);
+    fn refuse(received: &Received, code: OutcomeCode, detail: u64) -> NodeReply {
+        let receipt = Receipt::refused(code, Amount::new(u128::from(detail)));
         NodeReply::Submitted(Submitted {
             chain: received.batch.chain,
             height: BlockHeight::new(1),
             first_index: FIRST_INDEX,
-            receipts: vec![moved; received.ids().len()],
+            receipts: vec![receipt; received.ids().len()],
         })
     }
 

@@ -8,10 +8,10 @@ use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_router::RouterLimits;
 use tributary_testnet::{Conditions, Network};
-use tributary_types::Signature;
+use tributary_types::{OutcomeCode, Signature};
 use tributary_wire::Canonical;
 use tributary_wire::node::NodeError;
-use tributary_wire::router::{RouterReply, RouterRequest};
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
 use crate::node::{FIRST_INDEX, Fault};
 use crate::setup::{CHAIN, Cluster, eventually, id, payment};
@@ -149,6 +149,22 @@ async fn a_lost_reply_is_retried_under_the_same_ids() {
     assert_eq!(validators, [0, 1]);
     assert_eq!(received[0].ids(), [id(1)]);
     assert_eq!(received[0].batch, received[1].batch);
+}
+
+#[tokio::test]
+async fn a_batch_in_doubt_is_not_refused_for_lack_of_room() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    let front_end = cluster.front_end("a");
+    for (number, code) in [(1, OutcomeCode::LimitReached), (2, OutcomeCode::NoHeadroom)] {
+        cluster.world.plan(CHAIN, Fault::Error(NodeError::OutcomeUnknown));
+        cluster.world.plan(CHAIN, Fault::Refuse(code));
+        let result = front_end.pay_one(payment(number)).await;
+        assert!(matches!(result, Err(RouterError::OutcomeUnknown(_))), "{result:?}");
+    }
+    cluster.world.plan(CHAIN, Fault::Error(NodeError::Overloaded { retry_after_ms: 1 }));
+    cluster.world.plan(CHAIN, Fault::Refuse(OutcomeCode::LimitReached));
+    let certain = front_end.pay_one(payment(3)).await.unwrap();
+    assert_eq!(certain.receipt.code, OutcomeCode::LimitReached);
 }
 
 /// A chain with old rules refuses a whole batch for one payment with terms.

@@ -83,3 +83,28 @@ impl Captures {
         Some(CertifiedView { header: header.clone(), certificate: certificate.clone(), leaves })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tributary_testing::topology::genesis;
+    use tributary_types::Hash;
+
+    use super::*;
+
+    #[test]
+    fn no_header_from_before_a_restore_is_served() {
+        let (genesis, recent, mut leaves) = (genesis(), RecentViews::default(), Arc::default());
+        let ledger = Ledger::genesis(&genesis, ChainId::new(1)).unwrap();
+        ledger.update_channel_proofs(&mut leaves);
+        for restores in 0..3 {
+            let body_root = Hash::from_bytes([restores; 32]);
+            let view = Arc::new(CertifiedView {
+                header: Header { body_root, ..ledger.header().clone() },
+                certificate: Certificate { votes: Vec::new(), successions: Vec::new() },
+                leaves: Arc::clone(&leaves),
+            });
+            recent.add(&view, (restores > 0).then_some(ShortId::of(&body_root)));
+            assert_eq!(recent.oldest_with(genesis.hf_chain(), 0).unwrap().header, view.header);
+        }
+    }
+}
