@@ -22,7 +22,7 @@ use metrics::Gauge;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tributary_decisions::pacing::{WINDOW, transfers_by_peer};
+use tributary_decisions::pacing::{BATCH_TRANSFERS_MAX, transfers_by_peer};
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_service::keys;
 use tributary_types::{Hash, InstitutionId, SigningKey};
@@ -306,8 +306,7 @@ impl BatchSender {
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
             transfers += self.transfers_in(&queued.part);
-            // A full window would have to wait until its channel is empty.
-            if transfers > WINDOW / 2
+            if transfers > BATCH_TRANSFERS_MAX
                 || !builder.has_room_for(&queued.part, queued.summary)
                 || self.must_go_alone(&queued)
             {

@@ -15,6 +15,8 @@ use tributary_types::{AccountId, ChainId, PaymentRecord};
 /// Most unanswered transfers to one peer. The outbox also holds as many replies to the peer's.
 pub const WINDOW: usize = 4_000;
 const _: () = assert!(2 * WINDOW < OUTBOX_REQUESTS_MAX);
+/// Most transfers to one peer that senders join. A full window would wait until its channel is empty.
+pub const BATCH_TRANSFERS_MAX: usize = WINDOW / 2;
 /// No batch waits for a peer that has owed answers and sent nothing for so long. An election is shorter.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
@@ -72,7 +74,7 @@ struct BusyChannel {
 impl Windows {
     /// Call it after each block. Returns whether a channel has changed.
     pub fn follow(&mut self, ledger: &Ledger, now: Duration) -> bool {
-        if self.routes.as_deref() != Some(ledger.routes()) {
+        if self.routes.as_deref().map(RouteTable::version) != Some(ledger.routes().version()) {
             self.routes = Some(Arc::new(ledger.routes().clone()));
         }
         self.set_busy(&ledger.unanswered_transfers(), now)

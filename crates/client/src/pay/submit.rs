@@ -25,7 +25,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::TermsOfAll;
-use tributary_decisions::pacing::{WINDOW, channel_of};
+use tributary_decisions::pacing::{BATCH_TRANSFERS_MAX, channel_of};
 use tributary_decisions::sdk::headroom::{HeadroomWait, Next, OnNoHeadroom};
 use tributary_decisions::sdk::undecided::{
     ItemError, ItemFailure, ItemResult, ResultWithCause, RoundFailure, Undecided, without_causes,
@@ -133,19 +133,18 @@ impl Client {
         )
     }
 
-    /// How many of these requests may go together, so that their transfers take at most half of a
-    /// channel's window. A full window would have to wait until the channel is empty.
+    /// How many of these requests may go together, so that their transfers fit each channel.
     fn fitting_channels(&self, requests: &[impl Submittable]) -> usize {
         let mut counts = BTreeMap::<_, usize>::new();
-        let half = WINDOW / 2;
-        if requests.len() > half {
+        if requests.len() > BATCH_TRANSFERS_MAX {
             let routes = &self.known_shape().routes;
             let payments = requests.iter().map(|it| it.parts().0);
             for channel in payments.filter_map(|it| channel_of(it.debit, it.credit, routes)) {
                 *counts.entry(channel).or_default() += 1;
             }
         }
-        if counts.values().any(|count| *count > half) { half } else { usize::MAX }
+        let all_fit = counts.values().all(|count| *count <= BATCH_TRANSFERS_MAX);
+        if all_fit { usize::MAX } else { BATCH_TRANSFERS_MAX }
     }
 
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time
