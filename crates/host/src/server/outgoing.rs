@@ -31,9 +31,12 @@ pub(super) struct OpenPolls(Mutex<HashMap<Poller, watch::Sender<()>>>);
 type Poller = (Arc<Identity>, ChainId);
 
 impl OpenPolls {
-    /// The result changes when a later poll replaces this one.
+    /// The result changes when a later poll replaces this one. A new poller drops the idle ones.
     fn add(&self, poller: Poller, replaces: bool) -> watch::Receiver<()> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !all.contains_key(&poller) {
+            all.retain(|_, polls| !polls.is_closed());
+        }
         let polls = all.entry(poller).or_insert_with(|| watch::Sender::new(()));
         if replaces {
             polls.send_replace(());
