@@ -96,7 +96,7 @@ impl Nodes {
                     let Some((name, role)) = source.name_and_role() else { continue };
                     let stopped = stopped.clone();
                     watch.tasks.spawn(async move {
-                        let mut load = ProcessLoad { role, cores: None, chains: Vec::new() };
+                        let mut load = ProcessLoad::new(role);
                         let found =
                             follow(&name, &source, &mut load, begin, duration, stopped).await;
                         (name, load, found)

@@ -22,6 +22,8 @@ pub struct ProcessLoad {
     pub role: Role,
     /// Busy cores between its first and last answer. `None` without two answers, or after a restart.
     pub cores: Option<f64>,
+    /// The sum over its replicas, in the same time.
+    pub blocks_per_second: Option<f64>,
     /// Those of which it has a replica.
     pub chains: Vec<ChainId>,
 }
@@ -34,12 +36,23 @@ pub enum Source {
 }
 
 impl ProcessLoad {
+    pub const fn new(role: Role) -> Self {
+        Self { role, cores: None, blocks_per_second: None, chains: Vec::new() }
+    }
+
     pub fn record(&mut self, first: &ProcessStatus, last: &ProcessStatus) {
         let ms = last.clock_ms.saturating_sub(first.clock_ms);
         let both = first.usage.zip(last.usage);
         let both = both.filter(|_| ms > 0 && first.started_ms == last.started_ms);
         self.cores =
             both.map(|(from, to)| (to.cpu_seconds - from.cpu_seconds) * 1_000.0 / ms as f64);
+        let nodes = first.node.as_ref().zip(last.node.as_ref()).filter(|_| ms > 0);
+        self.blocks_per_second = nodes.map(|(from, to)| {
+            let added = to.replicas.iter().filter_map(|(chain, replica)| {
+                replica.height.checked_sub(from.replicas.get(chain)?.height)
+            });
+            added.sum::<u64>() as f64 * 1_000.0 / ms as f64
+        });
         self.chains = last.node.iter().flat_map(|node| node.replicas.keys().copied()).collect();
     }
 }

@@ -16,6 +16,7 @@ use crate::mixed::keys::{KeyCheck, KeySample};
 use crate::mixed::{self, Gateway, Http, MixedLoad};
 use crate::outlook::Nodes;
 use crate::probe::Probes;
+use crate::roles::Source;
 use crate::units::show_time;
 use crate::usage::Snapshot;
 use crate::workload::Parties;
@@ -46,6 +47,10 @@ impl Runner {
         let http = terms.gateway.as_deref().zip(terms.api_key_file.as_deref());
         let http = http.map(|(url, key)| Http::new(url, key, terms.gateway_connections()));
         let http = http.transpose()?;
+        for address in terms.gateway_status.iter().filter(|_| load.setup != Setup::Only) {
+            let status = Source::Gateway(*address).status().await;
+            status.map_err(|reason| anyhow!("--gateway-status {address}: {reason}"))?;
+        }
         let deadline = CONNECT_WAIT_PER_ROUTER * u32::try_from(config.router_count())?;
         let mut clients = Vec::new();
         for _ in 0..load.connections {

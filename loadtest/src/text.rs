@@ -22,6 +22,13 @@ pub fn render(result: &LoadResult, comparison: Option<&Comparison>) -> String {
     }
     lines.push(format!("payments: {due} due, {sent} sent, {answered} answered, {refused} refused"));
     lines.extend(result.outcomes.iter().map(|(outcome, count)| format!("{outcome}: {count}")));
+    if let Some(end) = result.pending.filter(|_| result.payments.pending > 0) {
+        let committed = result.payments.pending.saturating_sub(end.refused);
+        lines.push(format!(
+            "pending: none left, {committed} committed later, {} refused later",
+            end.refused
+        ));
+    }
     lines.extend(result.sent_by_type.iter().map(|(name, count)| format!("{name}: {count} sent")));
     if let Some(accepted) = result.accepted_per_second.filter(|_| result.payments.pending > 0) {
         let at_once = result.payments_per_second;
@@ -115,6 +122,9 @@ fn headline(result: &LoadResult) -> String {
 }
 
 fn percentiles(Percentiles { samples, p50, p90, p99, p999, max }: Percentiles) -> String {
+    if samples == 0 {
+        return "not measured".to_owned();
+    }
     format!(
         "p50 {p50:.1} ms, p90 {p90:.1}, p99 {p99:.1}, p99.9 {p999:.1}, max {max:.1}; \
          {samples} samples"
@@ -137,6 +147,8 @@ mod tests {
         let text = render(&LoadResult::of(&load), None);
         assert!(text.starts_with("45 payments/s, p99 2.0 ms; not in this rate: 10.0 % refused"));
         assert!(text.contains("rates: 100/s accepted, 0/s committed at once"), "{text}");
+        assert!(text.contains("pending: none left, 90 committed later, 10 refused"), "{text}");
+        assert!(text.contains("settlement: not measured\n"), "{text}");
     }
 
     #[test]

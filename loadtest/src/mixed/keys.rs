@@ -25,7 +25,7 @@ const SAMPLES_MAX: usize = 1_000;
 /// This many payments of each request can become samples.
 const CANDIDATES_MAX: usize = 8;
 
-/// A committed payment to a merchant.
+/// A committed payment to a merchant, or an accepted transfer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct KeySample {
     pub key: String,
@@ -60,8 +60,9 @@ impl KeySampler {
 
     pub(super) fn note(&mut self, items: &[Item], answers: &[Answer]) {
         let paid = items.iter().zip(answers).filter(|(item, answer)| {
-            (item.step, item.payment.kind) == (Step::Pay, PaymentKind::Payment)
-                && answer.code == Ok(OutcomeCode::Committed)
+            item.step == Step::Pay
+                && matches!(item.payment.kind, PaymentKind::Payment | PaymentKind::Transfer)
+                && matches!(answer.code, Ok(OutcomeCode::Committed | OutcomeCode::InTransit))
         });
         for (item, answer) in paid.take(CANDIDATES_MAX) {
             self.candidates += 1;
@@ -115,17 +116,27 @@ impl KeyCheck {
             }
         };
         let requests: Vec<_> = samples.iter().chain(earlier).map(repetition).collect();
-        let faults = client.submit(&requests).await.into_iter().filter_map(|result| {
-            match result.map(|outcome| (outcome.receipt.code, outcome.receipt.replay)) {
-                Ok((OutcomeCode::Committed, true)) => None,
-                Ok((OutcomeCode::Committed, false)) => Some("it was paid again".to_owned()),
-                Ok((code, _)) => Some(format!("it was answered {code}")),
+        let results = client.submit(&requests).await;
+        let faults =
+            results.into_iter().zip(&requests).filter_map(|(result, request)| match result {
+                Ok(it) => fault(request.payment().kind, it.receipt.code, it.receipt.replay),
                 Err(error) => Some(error.to_string()),
-            }
-        });
+            });
         let (faults, repeated) = (faults.collect::<Vec<_>>(), requests.len() as u64);
         let check = Self { repeated, replayed: repeated - faults.len() as u64, samples };
         (check, none_of(&faults, repeated))
+    }
+}
+
+fn fault(kind: PaymentKind, code: OutcomeCode, is_replay: bool) -> Option<String> {
+    match (code, is_replay) {
+        (OutcomeCode::Committed, true) => None,
+        // An accepted transfer may still be in transit, or the payee's chain may have returned it.
+        (_, true) if kind == PaymentKind::Transfer => None,
+        (OutcomeCode::Committed | OutcomeCode::InTransit, false) => {
+            Some("it was paid again".to_owned())
+        }
+        _ => Some(format!("it was answered {code}")),
     }
 }
 
@@ -153,4 +164,18 @@ pub(super) fn key_of_item(item: &Item) -> Key {
 
 fn key_of(text: &str) -> Key {
     Key::new(text).expect("`key_text` is not empty, and files are checked when they are read")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeated_transfer_must_be_a_replay() {
+        for code in [OutcomeCode::Committed, OutcomeCode::InTransit] {
+            assert_eq!(fault(PaymentKind::Transfer, code, true), None);
+            assert_eq!(fault(PaymentKind::Transfer, code, false).unwrap(), "it was paid again");
+        }
+        assert!(fault(PaymentKind::Payment, OutcomeCode::InsufficientFunds, true).is_some());
+    }
 }
