@@ -30,7 +30,7 @@ pub fn run(arguments: &SizeArguments, format: Format) -> Result<()> {
         print_line!(
             "\nThe model: CPU grows in proportion to the rate, and shards share the load evenly.\n\
              A shard's replica has {} cores and any other process {}, up to {} % busy.\n\
-             Disk is for payments in batches. Add a spare router and gateway for failover.",
+             Blocks are as full as in the test. Add a spare router and gateway for failover.",
             arguments.shard_cores,
             arguments.other_cores,
             arguments.cpu_percent

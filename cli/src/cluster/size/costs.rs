@@ -23,6 +23,8 @@ pub struct Costs {
     pub relay: Option<f64>,
     pub router: Option<f64>,
     pub gateway: Option<f64>,
+    /// Blocks of shards per payment.
+    pub blocks: Option<f64>,
     pub keys: Entries,
     pub refunded: Entries,
     /// What the results lack, and what to do about it.
@@ -66,6 +68,7 @@ impl Costs {
             relay: of_role(Role::Relay),
             router: of_role(Role::Router),
             gateway: of_role(Role::Gateway),
+            blocks: per_payment(results, blocks_per_second),
             keys: Entries::of(results, [Limit::KEYS, Limit::ALL_KEYS], keys)?,
             refunded: Entries::of(results, [Limit::REFUNDED, Limit::ALL_REFUNDED], refunds)?,
             notes: Vec::new(),
@@ -79,6 +82,8 @@ impl Costs {
         let local = "Each chain counts as using one core at most. Add the result of a local \
                      cluster on the same kind of machine";
         let gateway = "Run the load test with --gateway and --gateway-status";
+        let blocks = "Disk is for large batches, and single payments take more. Repeat the load \
+                      test with this version";
         let lacks_limit = |it: &Entries| it.per_payment > 0.0 && it.max.is_none();
         let gaps = [
             (self.shard_thread.and(self.hf_thread).is_none(), "a chain's thread", local),
@@ -86,6 +91,7 @@ impl Costs {
             (self.relay.is_none(), "relays", reach),
             (self.router.is_none(), "routers", reach),
             (self.gateway.is_none(), "gateways", gateway),
+            (self.blocks.is_none(), "payments per block", blocks),
             (self.keys.per_payment <= 0.0, "idempotency keys", "Run the load test with --keys"),
             (lacks_limit(&self.keys), "the limit on keys", reach),
             (lacks_limit(&self.refunded), "the limit on refunded payments", reach),
@@ -140,7 +146,7 @@ fn setting<'a>(run: &'a LoadResult, name: &str) -> &'a Value {
     run.config.get(name).unwrap_or(&Value::Null)
 }
 
-/// All cores over all rates, of the runs that measured them.
+/// All cores, or blocks per second, over all rates, of the runs that measured them.
 fn per_payment(results: &[Named], used: impl Fn(&LoadResult) -> Option<f64>) -> Option<f64> {
     let measured = results.iter().filter_map(|(_, run)| Some((used(run)?, run.rate())));
     let (cores, rate) = measured.fold((0.0_f64, 0.0_f64), |sum, it| (sum.0 + it.0, sum.1 + it.1));
@@ -161,6 +167,13 @@ fn cores(run: &LoadResult, role: Role) -> Option<f64> {
         Role::Relay => Some(most),
         Role::Router | Role::Gateway => Some(sum),
     }
+}
+
+/// Of all shards together. `None` unless all their nodes were measured.
+fn blocks_per_second(run: &LoadResult) -> Option<f64> {
+    let of_node = |name: &String| run.outlook.processes.get(name)?.blocks_per_second;
+    let all = names(run, Role::Shard).into_iter().map(of_node).sum::<Option<f64>>()?;
+    Some(all / replicas(run, Role::Shard)?)
 }
 
 /// The sum over the chains of a role, each with the thread of its busiest replica.

@@ -26,6 +26,7 @@ const KEY_DISK: f64 = 70.0;
 const REFUNDED_DISK: f64 = 145.0;
 const LOG_DISK: f64 = 860.0 * MIB;
 const PAYMENT_IN_BLOCK: f64 = 190.0;
+const PAYMENT_ALONE_IN_BLOCK: f64 = 950.0;
 const KEY_IN_BLOCK: f64 = 30.0;
 const PROOF_IN_BLOCK: f64 = 800.0;
 /// A node that catches up from a snapshot holds the old and the new state.
@@ -115,6 +116,7 @@ impl Plan {
         let state =
             share(target.accounts) * ACCOUNT_MEMORY + ids * ID_MEMORY + unsealed * UNSEALED_MEMORY;
         let in_block = PAYMENT_IN_BLOCK
+            + costs.blocks.unwrap_or(0.0) * (PAYMENT_ALONE_IN_BLOCK - PAYMENT_IN_BLOCK)
             + costs.keys.per_payment * KEY_IN_BLOCK
             + costs.refunded.per_payment * PROOF_IN_BLOCK;
         self.replica_memory_bytes =

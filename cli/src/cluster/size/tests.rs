@@ -61,6 +61,16 @@ fn the_tightest_part_decides_the_number_of_shards() {
 }
 
 #[test]
+fn small_blocks_take_more_disk() {
+    let mut result = deployed();
+    for node in ["a", "b", "c"] {
+        result["outlook"]["processes"][node]["blocks_per_second"] = json!(5_000);
+    }
+    let found = plan(result, "--tps 100 --accounts 1M").unwrap();
+    assert_eq!(found.replica_disk_bytes_per_day, 100 * 86_400 * (220 + 760 / 2));
+}
+
+#[test]
 fn an_error_names_its_cause() {
     let mut silent = deployed();
     silent["outlook"]["processes"]["b"]["cores"] = Value::Null;
