@@ -1,7 +1,7 @@
-//! Row `add`, and the CPU limits with which it and `scaling` show what further chains bring.
+//! Row `add`, and the CPU limits with which it and `scaling` measure the capacity of added shards.
 //!
-//! On a machine whose cores are all busy, a further chain brings nothing. So each chain has
-//! processes of its own and a limit of CPU, as if it had its own small machines.
+//! On a machine whose cores are all busy, adding a shard adds no capacity. So each shard gets
+//! its own processes and a CPU quota, as if it had its own small machines.
 
 pub mod scaling;
 

@@ -1,7 +1,8 @@
 //! Rows `chains`: several chains on the same nodes, without CPU quotas.
 //!
-//! All but `chains.users` take turns with an earlier release, each time on a new cluster.
+//! `idle`, `http` and `transfers` take turns with an earlier release, each time on a new cluster.
 
+use std::fs;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -32,6 +33,19 @@ const RATE_STEP: f64 = 1.25;
 const SUSTAINED_SHARE: f64 = 0.8;
 const STEP_SECONDS: u64 = 5;
 
+pub fn full_batches(bench: &mut Workbench, row: &'static str, chains: u16) -> Result<()> {
+    bench.close();
+    let mut prepared = bench.new_cluster(Shape { chains, ..CANONICAL })?;
+    let in_flight = (chains + 1).max(4).to_string();
+    let load = bench.load(&format!("{chains} chains"), &["--max", "--in-flight", &in_flight]);
+    // The first load of a cluster is slower.
+    bench.run_load(&mut prepared, &load)?;
+    let measured = bench.run_load(&mut prepared, &load)?;
+    let (cpu, others) = (measured.cpu_microseconds_per_payment(), measured.others());
+    bench.figures.set(row, measured.rate(), format!("CPU {cpu:.2} µs a payment{others}"));
+    Ok(())
+}
+
 pub fn users(bench: &mut Workbench) -> Result<()> {
     bench.close();
     let mut prepared = bench.new_cluster(Shape { chains: USERS_CHAINS, ..CANONICAL })?;
@@ -55,7 +69,7 @@ pub fn users(bench: &mut Workbench) -> Result<()> {
 }
 
 pub fn idle(bench: &mut Workbench) -> Result<()> {
-    in_turns(bench, "chains.idle", " % of a core", |bench, program, is_baseline, _| {
+    in_turns(bench, "chains.idle", " % of a core", |bench, program, is_baseline, title| {
         let shape = Shape { chains: IDLE_CHAINS, ..CANONICAL };
         let (cluster, ready) =
             Cluster::start(program, bench.scratch(), shape, bench.has_shortcuts)?;
@@ -67,9 +81,11 @@ pub fn idle(bench: &mut Workbench) -> Result<()> {
         // This shows that every chain answers.
         command::read(cluster.tributary().arg("books"))?;
         sleep(IDLE_WARM_UP);
-        let before = cluster.cpu_seconds()?;
+        let (before, sent) = (cluster.cpu_seconds()?, loopback_bytes()?);
         sleep(IDLE_TIME);
         let after = cluster.cpu_seconds()?;
+        let traffic = (loopback_bytes()? - sent) / IDLE_TIME.as_secs_f64();
+        bench.figures.remarks.push(format!("{title}: {traffic:.0} bytes/s on the loopback device"));
         ensure!(before.keys().eq(after.keys()), "a process has restarted");
         let used = after.values().sum::<f64>() - before.values().sum::<f64>();
         Ok(100.0 * used / IDLE_TIME.as_secs_f64())
@@ -113,6 +129,12 @@ pub fn transfers(bench: &mut Workbench) -> Result<()> {
     })?;
     bench.figures.set("chains.transfers.failed", failed, "in all turns");
     Ok(())
+}
+
+/// No metric counts a cluster's traffic. This counter also includes the machine's other programs.
+fn loopback_bytes() -> Result<f64> {
+    let path = "/sys/class/net/lo/statistics/tx_bytes";
+    Ok(fs::read_to_string(path).context(path)?.trim().parse()?)
 }
 
 fn offer(

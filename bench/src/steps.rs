@@ -88,6 +88,11 @@ const STEPS: &[Step] = &[
     },
     Step { skipped: capacity::without_limits, ..named(scaling::ROWS, scaling::measure) },
     named(&["scaling.hf"], scaling::hf_chain),
+    named(&["chains.1"], |bench| chains::full_batches(bench, "chains.1", 1)),
+    named(&["chains.2"], |bench| chains::full_batches(bench, "chains.2", 2)),
+    named(&["chains.4"], |bench| chains::full_batches(bench, "chains.4", 4)),
+    named(&["chains.8"], |bench| chains::full_batches(bench, "chains.8", 8)),
+    named(&["chains.16"], |bench| chains::full_batches(bench, "chains.16", 16)),
     named(&["chains.users"], chains::users),
     Step { skipped: baseline::missing, ..named(&["chains.idle"], chains::idle) },
     Step {
@@ -427,6 +432,7 @@ mod tests {
         };
         assert_eq!(rows(&["3", "11"], true).unwrap(), 2);
         assert_eq!(rows(&["keys", "accounts", "lost"], true).unwrap(), 3);
+        assert_eq!(rows(&["chains.1", "chains.16"], true).unwrap(), 2);
         let only_named = STEPS.iter().filter(|step| step.runs == Runs::None).count();
         assert_eq!(rows(&[], false).unwrap(), STEPS.len() - only_named);
         assert!(rows(&[], true).unwrap() < STEPS.len() - only_named);
