@@ -1,7 +1,7 @@
 //! Waits until what the user chains have committed has reached the HF chain.
 //!
 //! A user chain settles by sending the HF chain a statement of its merchants' totals. To wait for
-//! settlement, the client does this for each user chain:
+//! settlement, the client takes each of these steps for all user chains before the next:
 //!
 //! 1. It reads the height of the chain.
 //! 2. It waits until all merchants' payments up to that height are in statements.
@@ -38,8 +38,14 @@ impl Client {
                 statuses.push((chain, status.height, status));
             }
             let hf_chain = client.genesis().hf_chain();
+            // A busy chain always has statements under way. Waiting for those of one chain before
+            // reading the next would add up the delivery times of all chains.
+            let mut last_sent = Vec::new();
             for (chain, height, status) in statuses {
-                let sent = client.wait_until_sent(chain, height, status, begin).await?;
+                last_sent
+                    .push((chain, client.wait_until_sent(chain, height, status, begin).await?));
+            }
+            for (chain, sent) in last_sent {
                 client.wait_until_received((chain, hf_chain), sent, begin).await?;
             }
             Ok(())

@@ -236,6 +236,23 @@ async fn wait_until_settled_waits_until_the_hf_chain_has_the_statement() {
 }
 
 #[tokio::test]
+async fn wait_until_settled_waits_for_the_deliveries_of_all_chains_together() {
+    let setup = Setup::new();
+    let (mut reads, mut hf_chain) = (0, settling());
+    let (listener, router) = setup.router(move |request| match read(request) {
+        (chain, Query::Settlement) => {
+            reads += 1;
+            let unsettled_since = (reads <= USER_CHAINS.len()).then(|| BlockHeight::new(4));
+            let status = SettlementStatus { unsettled_since, ..SettlementStatus::default() };
+            answer(chain, 5, AnswerValue::Settlement(status))
+        }
+        _ => hf_chain(request),
+    });
+    setup.client(&[&listener]).await.wait_until_settled().await.unwrap();
+    assert!(router.asked().iter().map(|request| read(request).0 == HF_CHAIN).is_sorted());
+}
+
+#[tokio::test]
 async fn wait_until_settled_says_at_its_deadline_what_is_missing() {
     let setup = Setup::new();
     let (listener, _) = setup.router(|request| match read(request) {
