@@ -3,15 +3,17 @@
 //! Each size has a new cluster. At every size a shard has the same number of accounts, a connection
 //! of its own, and the same requests in flight. Router, relays and the HF chain have no quota.
 
-use std::fs;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
 use xtask::command;
 
 use super::{CHAINS, Quota, add, describe};
 use crate::chart::{self, Scale};
-use crate::cluster::{CANONICAL, Process, Shape};
+use crate::cluster::{CANONICAL, Process, Shape, get};
 use crate::figures::Figures;
 use crate::large::{all_committed, terms, waits_to_lead};
 use crate::load::{Load, LoadResult, Prepared, Workbench, kept_file};
@@ -52,6 +54,10 @@ const ORDINARY_SECONDS: u64 = 12;
 /// With this many proxies, most payments need a settlement row of their own.
 const HF_MERCHANTS: u32 = 100_000;
 const HF_SHARDS: u16 = 4;
+/// A shard sends four statements per round trip to the HF chain. Small batches keep that trip short.
+const HF_LOAD: &[&str] = &["--batch", "1024", "--in-flight-per-chain", "1", "--lag-probes", "2"];
+const ROWS_METRIC: &str = "tributary_settlement_rows_total{";
+const ROWS_POLL: Duration = Duration::from_millis(250);
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     bench.close();
@@ -180,29 +186,49 @@ fn picture(figures: &Figures) -> String {
 pub fn hf_chain(bench: &mut Workbench) -> Result<()> {
     bench.close();
     let mut prepared = bench.new_cluster(Shape { chains: HF_SHARDS, ..CANONICAL })?;
-    let load = bench.load("scaling.hf", &["--in-flight-per-chain", "1", "--lag-probes", "4"]);
+    let load = bench.load("scaling.hf", HF_LOAD);
     let accounts = ACCOUNTS_PER_SHARD * usize::from(HF_SHARDS);
     let load = Load { accounts, merchants: HF_MERCHANTS.try_into()?, ..load };
+    bench.open(&mut prepared, &load)?;
+    let node = prepared.cluster.process("hf-1")?;
+    let (running, ended) = mpsc::channel();
+    let sampler = thread::spawn(move || sample_rows(&node, &ended));
     let measured = bench.run_and_keep(&mut prepared, &load)?;
+    drop(running);
+    let samples = sampler.join().map_err(|_| anyhow!("counting the rows panicked"))??;
+    let (rows, seconds) = growth(&samples).context("the HF chain credited no rows")?;
     ensure!(measured.number("/settlement_ms/samples") > 0.0, "no settlement lag was measured");
     let (rate, lag) = (measured.rate(), measured.number("/settlement_ms/max") / 1e3);
     let proxies = f64::from(HF_MERCHANTS) * f64::from(HF_SHARDS);
     let note = format!(
-        "from {rate:.0} payments/s to {proxies} proxies, settled within {lag:.1} s; the HF \
-         chain's replicas used {:.2} of {:.2} busy cores",
+        "{rows:.0} rows in {seconds:.1} s, from {rate:.0} payments/s to {proxies} proxies, settled \
+         within {lag:.1} s; the HF chain's replicas used {:.2} of {:.2} busy cores",
         measured.cores("hf"),
         measured.cores("")
     );
-    let rows = rows_per_second_min(rate, proxies, lag, measured.number("/seconds"));
-    bench.figures.set("scaling.hf", rows, note);
+    bench.figures.set("scaling.hf", rows / seconds, note);
     Ok(())
 }
 
-/// A row covers one payment, and at most the later ones to its proxy within the settlement lag. The
-/// last rows are credited one lag after the load.
-fn rows_per_second_min(rate: f64, proxies: f64, lag_seconds: f64, seconds: f64) -> f64 {
-    let payments_per_row = 1.0 + rate / proxies * lag_seconds;
-    rate * seconds / payments_per_row / (seconds + lag_seconds)
+/// Reads a node's count of credited rows, each with its time in seconds, until the sender is dropped.
+fn sample_rows(node: &Process, ended: &Receiver<()>) -> Result<Vec<(f64, f64)>> {
+    let (begin, mut samples) = (Instant::now(), Vec::new());
+    loop {
+        let (_, text) = get(&node.http, "/metrics")?;
+        let found = text.lines().find_map(|line| line.strip_prefix(ROWS_METRIC)?.rsplit_once(' '));
+        let (_, rows) = found.context("the node does not count settlement rows")?;
+        samples.push((rows.parse::<f64>()?, begin.elapsed().as_secs_f64()));
+        if ended.recv_timeout(ROWS_POLL) != Err(RecvTimeoutError::Timeout) {
+            return Ok(samples);
+        }
+    }
+}
+
+/// By how much a count grew and in how many seconds, without the idle time before and after.
+fn growth(samples: &[(f64, f64)]) -> Option<(f64, f64)> {
+    let growing = || samples.windows(2).filter(|pair| pair[1].0 > pair[0].0);
+    let (first, last) = (growing().next()?[0], growing().next_back()?[1]);
+    Some((last.0 - first.0, last.1 - first.1))
 }
 
 #[cfg(test)]
@@ -210,8 +236,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn payments_that_may_share_a_row_count_once() {
-        assert!((rows_per_second_min(100.0, 100.0, 1.0, 9.0) - 45.0).abs() < 1e-9);
+    fn a_stall_counts_but_idle_time_around_the_load_does_not() {
+        let rows = [5.0, 5.0, 25.0, 25.0, 65.0, 65.0];
+        let samples: Vec<_> = rows.into_iter().zip((0..6_u8).map(f64::from)).collect();
+        assert_eq!(growth(&samples), Some((60.0, 3.0)));
+        assert_eq!(growth(&samples[..2]), None);
     }
 
     #[test]

@@ -18,6 +18,7 @@
 
 mod capture;
 mod chain_metrics;
+mod credited_rows;
 mod driver;
 mod effects;
 mod engine_report;

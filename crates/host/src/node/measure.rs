@@ -17,6 +17,7 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_commit_latency_seconds", "From the arrival of a batch to its receipts."),
     ("tributary_certify_latency_seconds", "From execution to certificate."),
     ("tributary_settlement_latency_seconds", "From sending a message to its proved receipt."),
+    ("tributary_settlement_rows_total", "Statement rows that the HF chain has credited."),
     ("tributary_channel_age_seconds", "Age of the oldest message whose receipt is not proved."),
     ("tributary_channel_unacknowledged", "Messages whose receipt is not proved."),
     ("tributary_height", "The last block that is executed, or certified."),
