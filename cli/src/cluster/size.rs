@@ -30,6 +30,7 @@ pub fn run(arguments: &SizeArguments, format: Format) -> Result<()> {
         print_line!(
             "\nThe model: CPU grows in proportion to the rate, and shards share the load evenly.\n\
              A shard's replica has {} cores and any other process {}, up to {} % busy.\n\
+             Settlement lag is not predicted: it grows with the number of merchants paid.\n\
              Blocks are as full as in the test. Add a spare router and gateway for failover.",
             arguments.shard_cores,
             arguments.other_cores,

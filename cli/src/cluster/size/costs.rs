@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use tributary_chain::message::STATEMENT_ROWS_MAX;
+use tributary_client::Parameters;
 use tributary_loadtest::{LoadResult, Role};
 use tributary_service::forecast::Resource;
 use tributary_service::limits::Limit;
@@ -134,12 +136,25 @@ fn doubts(results: &[Named]) -> Vec<String> {
         if !run.is_success() {
             notes.push(format!("the load test of {name} failed, so its costs may be wrong"));
         }
+        notes.extend(slow_settlement(name, run));
         let (first_name, first) = &results[0];
         if let Some(key) = LOAD_SETTINGS.iter().find(|it| setting(run, it) != setting(first, it)) {
             notes.push(format!("{first_name} and {name} differ in {key}: their CPU is averaged"));
         }
     }
     notes
+}
+
+/// A note if a shard may have more changed merchants than fit its unacknowledged statements.
+fn slow_settlement(name: &str, run: &LoadResult) -> Option<String> {
+    let rows = STATEMENT_ROWS_MAX as u64 * Parameters::default().statements_unacknowledged_max;
+    let merchants = setting(run, "merchants").as_u64().filter(|it| *it > rows)?;
+    Some(format!(
+        "{name} pays {merchants} merchants. By default a shard settles at most {rows} per round \
+         trip to the HF chain, so balances can lag by {} round trips even with spare CPU. Check \
+         the settlement lag in a load test at your target rate",
+        merchants.div_ceil(rows)
+    ))
 }
 
 fn setting<'a>(run: &'a LoadResult, name: &str) -> &'a Value {

@@ -71,6 +71,16 @@ fn small_blocks_take_more_disk() {
 }
 
 #[test]
+fn many_merchants_bring_a_note_on_settlement_lag() {
+    for (merchants, is_noted) in [(16_384, false), (16_385, true)] {
+        let mut result = local();
+        result["config"] = json!({"merchants": merchants});
+        let notes = plan(result, "--tps 1 --accounts 1").unwrap().notes;
+        assert_eq!(notes.iter().any(|it| it.contains("round trips")), is_noted);
+    }
+}
+
+#[test]
 fn an_error_names_its_cause() {
     let mut silent = deployed();
     silent["outlook"]["processes"]["b"]["cores"] = Value::Null;
