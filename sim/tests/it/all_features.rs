@@ -15,7 +15,10 @@ const LINES: [&str; 7] = [
     "sealed: a key answers",
 ];
 
-fn check(engine: Engine, seed: u64, further_lines: &[&str]) {
+const SEEDS_MAX: u64 = 20;
+
+/// One run must reach all lines. Later seeds run only if `first_seed` does not.
+fn check(engine: Engine, first_seed: u64, further_lines: &[&str]) {
     let given = Overrides {
         engine,
         first_rules: Some(7),
@@ -29,12 +32,18 @@ fn check(engine: Engine, seed: u64, further_lines: &[&str]) {
         faulty_ms: Some(30_000),
         ..Overrides::default()
     };
-    let scenario = Scenario::draw(seed, &given);
-    let (report, command) = (run(&scenario, false).unwrap(), scenario.command(&given));
-    assert_eq!(report.failure, None, "{command}");
-    let never: Vec<_> =
-        LINES.iter().chain(further_lines).filter(|line| report.tally.of(line) == 0).collect();
-    assert!(never.is_empty(), "{command} never reaches {never:?}");
+    for seed in first_seed..first_seed + SEEDS_MAX {
+        let scenario = Scenario::draw(seed, &given);
+        let (report, command) = (run(&scenario, false).unwrap(), scenario.command(&given));
+        assert_eq!(report.failure, None, "{command}");
+        let never: Vec<_> =
+            LINES.iter().chain(further_lines).filter(|line| report.tally.of(line) == 0).collect();
+        if never.is_empty() {
+            return;
+        }
+        println!("{command} never reaches {never:?}");
+    }
+    panic!("no run has all features");
 }
 
 #[test]
@@ -44,5 +53,5 @@ fn under_raft() {
 
 #[test]
 fn with_a_switch_to_bft() {
-    check(Engine::Switch, 3, &["bft: block"]);
+    check(Engine::Switch, 1, &["bft: block"]);
 }

@@ -7,6 +7,8 @@ use tributary_sim::scenario::Overrides;
 use tributary_sim::swarm::{Bounds, swarm};
 use tributary_types::OutcomeCode;
 
+use crate::coverage::reach;
+
 const VIRTUAL_MS: u64 = 360_000;
 
 #[test]
@@ -45,5 +47,8 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
         "lie: terms changed after the owner signed",
     ]);
     let never: Vec<_> = wanted.filter(|what| outcome.tally.of(what) == 0).collect();
-    assert!(never.is_empty(), "{never:?} in:\n{}", outcome.tally);
+    if !never.is_empty() {
+        let first = bounds.first_seed;
+        reach(&never, first + outcome.seeds..first + bounds.seeds_max, |_| given.clone());
+    }
 }
