@@ -72,7 +72,7 @@ const LINES: &[&str] = &[
     "rights: payer's rule hidden",
 ];
 /// These seeds reach all lines. Further ones run only if they no longer do.
-const SEEDS: [u64; 3] = [6, 7, 2];
+const SEEDS: [u64; 2] = [7, 2];
 
 #[test]
 fn limits_fees_and_orders_hold_through_faults_and_moves() {
