@@ -69,15 +69,23 @@ fn keyed(bench: &Workbench, title: &str, arguments: &[&str]) -> Load {
     Load { signed: Signed::Router, ..bench.load(title, &[&["--keys"], arguments].concat()) }
 }
 
-/// Makes at least `count` keys, and returns how many, with the samples of all loads.
-fn fill(bench: &mut Workbench, prepared: &Prepared, count: u64) -> Result<(u64, Vec<Value>)> {
+type KeyCount = fn(&LoadResult) -> Result<u64>;
+
+/// Makes at least `count` keys, and returns how many, with the samples of all loads. `keys_of`
+/// checks one load and counts its keys.
+fn fill(
+    bench: &mut Workbench,
+    prepared: &Prepared,
+    count: u64,
+    keys_of: KeyCount,
+) -> Result<(u64, Vec<Value>)> {
     let file = prepared.cluster.directory().join("load.json");
     let (mut made, mut samples, mut seconds) = (0, Vec::new(), FILL_SECONDS_MIN);
     while made < count {
         let load = Load { seconds, ..keyed(bench, "filling with keys", &["--max"]) };
         let outcome = command::run(&mut bench.loadtest(prepared, &load, &file));
         let measured = bench.read_json(&load, &file, outcome)?;
-        let added = all_committed(&measured)?;
+        let added = keys_of(&measured)?;
         made += added;
         eprintln!("{made} of {count} keys, at {:.0}/s", measured.rate());
         samples.extend(samples_of(&measured).cloned());

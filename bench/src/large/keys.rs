@@ -10,10 +10,10 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use xtask::command;
 
-use super::{all_committed, fill, keyed, samples_of};
+use super::{KeyCount, all_committed, fill, keyed, samples_of};
 use crate::baseline::set_ratio;
 use crate::cluster::{CANONICAL, Shape};
-use crate::load::{Load, Prepared, Signed, Workbench};
+use crate::load::{Load, LoadResult, Prepared, Signed, Workbench};
 use crate::steps::median;
 
 const ONE_REPLICA: Shape = Shape { chains: 1, replicas: 1, ..CANONICAL };
@@ -33,7 +33,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let first = bench.run_load(&mut prepared, &keyed(bench, "keys: none kept", &["--max"]))?;
     let before = all_committed(&first)?;
     let (added, mut samples) =
-        fill(bench, &prepared, bench.sizes.kept_keys.saturating_sub(before))?;
+        fill(bench, &prepared, bench.sizes.kept_keys.saturating_sub(before), all_committed)?;
     let last = bench.run_load(&mut prepared, &keyed(bench, "keys: many kept", &["--max"]))?;
     all_committed(&last)?;
     let memory = last.number(&format!("/processes/{NODE}/resident_bytes")) / f64::from(1 << 30);
@@ -68,19 +68,25 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
 pub fn compare_restarts(bench: &mut Workbench) -> Result<()> {
     bench.close();
     let earlier = bench.baseline.clone().context("--baseline names no program")?;
-    let own = restart_cost(bench, &bench.programs.join("tributary"))?;
-    let earlier = restart_cost(bench, &earlier)?;
+    let own = restart_cost(bench, &bench.programs.join("tributary"), all_committed)?;
+    let earlier = restart_cost(bench, &earlier, some_committed)?;
     set_ratio(bench, "restart", &[(own.0, earlier.0)], " ns a key");
     set_ratio(bench, "restart.memory", &[(own.1, earlier.1)], " B a key");
     Ok(())
 }
 
+/// Release 0.3 answers some keyed batches with `overloaded`.
+fn some_committed(measured: &LoadResult) -> Result<u64> {
+    let committed = measured.result["payments"]["committed"].as_u64().filter(|it| *it > 0);
+    committed.with_context(|| format!("no payment was committed{}", measured.others()))
+}
+
 /// Returns nanoseconds and resident bytes for each key, because a fill exceeds its goal.
-fn restart_cost(bench: &mut Workbench, program: &Path) -> Result<(f64, f64)> {
+fn restart_cost(bench: &mut Workbench, program: &Path, keys_of: KeyCount) -> Result<(f64, f64)> {
     let mut prepared = bench.cluster_of(program, ONE_REPLICA)?;
     let load = Load { seconds: 1, ..keyed(bench, "after a restart", &["--rate", "100"]) };
     bench.open(&mut prepared, &load)?;
-    let keys = fill(bench, &prepared, bench.sizes.kept_keys)?.0 as f64;
+    let keys = fill(bench, &prepared, bench.sizes.kept_keys, keys_of)?.0 as f64;
     let seconds = (0..RESTARTS).map(|_| prepared.cluster.restart_seconds(NODE));
     let seconds = seconds.collect::<Result<Vec<_>>>()?;
     bench.figures.remarks.push(format!("restarts with {keys} keys: {seconds:.1?} s"));

@@ -34,7 +34,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     // Without its directory, the node refuses to start.
     fs::rename(folder.join("data"), folder.join("lost")).context("taking the disk away")?;
     kill(follower.pid.context("the follower does not run")?)?;
-    let (keys, _) = fill(bench, &prepared, bench.sizes.lost_keys)?;
+    let (keys, _) = fill(bench, &prepared, bench.sizes.lost_keys, all_committed)?;
 
     let before = terms(&others)?;
     let mut replace = prepared.cluster.tributary();
