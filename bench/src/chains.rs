@@ -85,7 +85,10 @@ pub fn idle(bench: &mut Workbench) -> Result<()> {
         sleep(IDLE_TIME);
         let after = cluster.cpu_seconds()?;
         let traffic = (loopback_bytes()? - sent) / IDLE_TIME.as_secs_f64();
-        bench.figures.remarks.push(format!("{title}: {traffic:.0} bytes/s on the loopback device"));
+        // Shortcuts bypass the device.
+        if !bench.has_shortcuts {
+            bench.figures.remarks.push(format!("{title}: {traffic:.0} bytes/s over loopback"));
+        }
         ensure!(before.keys().eq(after.keys()), "a process has restarted");
         let used = after.values().sum::<f64>() - before.values().sum::<f64>();
         Ok(100.0 * used / IDLE_TIME.as_secs_f64())
