@@ -142,9 +142,7 @@ impl ChainDriver {
     /// Writes to the log at once if no input waits for this chain; else hands the write to
     /// the log's thread.
     fn persist(&mut self, number: u64, write: LogWrite) -> Result<(), End> {
-        let left = if self.queues.are_empty()
-            && Self::may_bypass_log_thread(self.writes_under_way, &write)
-        {
+        let left = if self.queues.are_empty() && self.may_bypass_log_thread(&write) {
             let left = self.outputs.log.try_write(vec![write], SLOW_SYNC).map_err(End::Storage)?;
             left.and_then(|mut it| it.pop())
         } else {
@@ -164,9 +162,9 @@ impl ChainDriver {
     }
 
     /// Writes of a chain stay in order: it makes none itself while the log's thread still has one.
-    pub(super) fn may_bypass_log_thread(writes_under_way: usize, write: &LogWrite) -> bool {
+    pub(super) fn may_bypass_log_thread(&self, write: &LogWrite) -> bool {
         let bytes: usize = write.entries.iter().map(|entry| entry.data.len()).sum();
-        writes_under_way == 0 && bytes <= INLINE_BYTES_MAX
+        self.writes_under_way == 0 && bytes <= INLINE_BYTES_MAX
     }
 
     fn executed(&mut self, block: Arc<ExecutedBlock>) -> Result<(), End> {

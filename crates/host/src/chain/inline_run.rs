@@ -3,7 +3,6 @@
 
 use std::time::{Duration, Instant};
 
-use tributary_replica::store::LogWrite;
 use tributary_replica::{Effect, Replica, Reply};
 
 use super::driver::{ChainDriver, End, Outputs};
@@ -58,12 +57,10 @@ impl ChainDriver {
         self.advance_inline();
     }
 
-    /// The small log write at which an inline run has stopped, with its number.
-    pub(super) fn left_write(&mut self) -> Option<(u64, &mut LogWrite)> {
-        let is_running = self.is_running();
-        let Some(Effect::Persist(number, write)) = &mut self.left_effect else { return None };
-        (is_running && Self::may_bypass_log_thread(self.writes_under_way, write))
-            .then_some((*number, write))
+    /// The number of the small log write at which an inline run has stopped.
+    pub(super) fn left_write(&self) -> Option<u64> {
+        let Some(Effect::Persist(number, write)) = &self.left_effect else { return None };
+        (self.is_running() && self.may_bypass_log_thread(write)).then_some(*number)
     }
 
     /// Passes that write to the log's thread, whose confirmation wakes the chain's thread.

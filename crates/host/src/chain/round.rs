@@ -4,12 +4,12 @@
 //! A write stays with its chain until the round has that chain's lock. So a chain's own thread can
 //! take over at any time, and writes keep their order.
 
-use std::iter::zip;
 use std::mem::take;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::task::yield_now;
+use tributary_replica::Effect;
 use tributary_replica::store::{LogWrite, StorageFault};
 
 use super::driver::{ChainDriver, End};
@@ -29,12 +29,11 @@ pub struct Round {
 impl Round {
     /// Returns whether a round will go on with the chain. On an idle node a leader begins none: its
     /// own thread writes the log, so that the network thread stays free for the followers' answers.
-    pub(super) fn join(chain: &Arc<SharedChain>, driver: &mut ChainDriver) -> bool {
-        let has_write = driver.left_write().is_some();
+    pub(super) fn join(chain: &Arc<SharedChain>, driver: &ChainDriver) -> bool {
         let round = &driver.outputs.round;
         let mut chains = round.chains.lock().unwrap_or_else(PoisonError::into_inner);
         let is_idle = chains.is_empty() && !round.is_busy.load(Ordering::Relaxed);
-        if !has_write || is_idle && driver.replica.is_leader() {
+        if driver.left_write().is_none() || is_idle && driver.replica.is_leader() {
             return false;
         }
         if chains.is_empty() {
@@ -57,17 +56,15 @@ impl Round {
 
 fn sync(chains: &[Arc<SharedChain>]) {
     let mut guards: Vec<_> = chains.iter().filter_map(|chain| chain.try_lock()).collect();
-    let mut drivers: Vec<_> = guards.iter_mut().filter_map(|guard| guard.as_mut()).collect();
-    let Some(log) = drivers.first().map(|it| Arc::clone(&it.outputs.log)) else { return };
-    let (numbers, writes): (Vec<Option<u64>>, Vec<Option<&mut LogWrite>>) =
-        drivers.iter_mut().map(|it| it.left_write().unzip()).unzip();
-    if numbers.iter().all(Option::is_none) {
-        return;
-    }
-    let written = write_together(&log, writes.into_iter().flatten().collect());
-    let drivers: Vec<_> =
-        zip(numbers, drivers).filter_map(|(number, it)| Some((number?, it))).collect();
-    match written {
+    let drivers = guards.iter_mut().filter_map(|guard| guard.as_mut());
+    let mut drivers: Vec<_> = drivers.filter_map(|it| Some((it.left_write()?, it))).collect();
+    let Some((_, first)) = drivers.first() else { return };
+    let log = Arc::clone(&first.outputs.log);
+    let writes = drivers.iter_mut().filter_map(|(_, driver)| match &mut driver.left_effect {
+        Some(Effect::Persist(_, write)) => Some(write),
+        _ => None,
+    });
+    match write_together(&log, writes.collect()) {
         Ok(true) => drivers.into_iter().for_each(|(number, driver)| driver.confirm_inline(number)),
         // The log is busy or slow, so another thread writes. For a single chain, its own is the quickest.
         Ok(false) if drivers.len() == 1 => {}
