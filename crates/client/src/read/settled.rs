@@ -38,7 +38,7 @@ impl Client {
                 statuses.push((chain, status.height, status));
             }
             let hf_chain = client.genesis().hf_chain();
-            // A busy chain always has statements under way. Waiting for those of one chain before
+            // A busy chain always has statements in transit. Waiting for those of one chain before
             // reading the next would add up the delivery times of all chains.
             let mut last_sent = Vec::new();
             for (chain, height, status) in statuses {

@@ -60,7 +60,7 @@ pub fn page(
         }
         let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
         let entries = events_and_arrivals(&block, arrivals, of, page.next.index());
-        for (entry, _) in entries.filter(|(_, is_arrival)| !is_arrival) {
+        for Found { entry, .. } in entries.filter(|it| !it.is_arrival) {
             if page.entries.len() == limit {
                 return Ok(Events { next: entry.position, more_from: Some(time), ..page });
             }
@@ -90,7 +90,7 @@ pub fn count(
         let block = history::block(reader, BlockHeight::new(height))?;
         let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
         let entries = events_and_arrivals(&block, arrivals, Reader::Unrestricted, 0);
-        for (HistoryEntry { payment, .. }, is_arrival) in entries {
+        for Found { entry: HistoryEntry { payment, .. }, is_arrival } in entries {
             let account = if is_arrival { payment.credit } else { payment.debit };
             let counts = if of.covers(account) { &mut counted } else { &mut foreign };
             if is_arrival { counts.add_for(account) } else { counts.add(&payment) }
@@ -117,13 +117,17 @@ fn start_of(height: BlockHeight) -> Position {
     Position::new(height, 0).expect("no chain has 2^40 blocks")
 }
 
-/// Each entry comes with whether it is an arrival.
+struct Found {
+    entry: HistoryEntry,
+    is_arrival: bool,
+}
+
 fn events_and_arrivals(
     block: &Block,
     arrivals: Arrivals,
     of: Reader,
     first: u32,
-) -> impl Iterator<Item = (HistoryEntry, bool)> {
+) -> impl Iterator<Item = Found> {
     let outcomes = (first..).map_while(|index| Some((index, block.outcome(index)?)));
     outcomes.filter_map(move |(index, (subject, receipt))| {
         let Subject::Payment(record) = subject else { return None };
@@ -148,7 +152,7 @@ fn events_and_arrivals(
         let is_covered = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
         let (position, time) = (block.position(index as usize)?, block.header.time);
         let entry = HistoryEntry { position, time, payment, receipt: *receipt };
-        is_covered.then_some((entry, is_arrival))
+        is_covered.then_some(Found { entry, is_arrival })
     })
 }
 
