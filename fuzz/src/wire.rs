@@ -318,6 +318,8 @@ fn queries() -> Vec<Query> {
         Query::Epochs,
         Query::Governance(None),
         Query::Acts(3),
+        Query::WholeGovernance(None),
+        Query::AllActs(3),
         Query::Records { before: Some(3), limit: 5 },
         Query::ProveRecord(crate::samples::subject()),
         Query::ProveDocument(id),

@@ -62,6 +62,12 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// The version of the rules that a program must know to decode its operations; 0 without any.
+    #[must_use]
+    pub fn rules_to_decode(&self) -> u64 {
+        self.operations.iter().map(|it| it.action.rules_to_decode()).max().unwrap_or(0)
+    }
+
     /// Signs payments and operations for one chain.
     #[must_use]
     pub fn sign(

@@ -243,6 +243,24 @@ impl Action {
         ActionInfo { first_rules, target, effect }
     }
 
+    /// The first version of the rules that has it, and all actions of its resolution.
+    #[must_use]
+    pub fn first_rules(&self) -> u64 {
+        self.proposed().map(|it| it.info().first_rules).fold(self.info().first_rules, u64::max)
+    }
+
+    /// The version of the rules that a program must know to decode it in a block.
+    #[must_use]
+    pub fn rules_to_decode(&self) -> u64 {
+        let own = if let Self::SetRules(set) = self { set.version } else { self.info().first_rules };
+        self.proposed().map(|it| it.rules_to_decode()).fold(own, u64::max)
+    }
+
+    fn proposed(&self) -> impl Iterator<Item = Self> {
+        let all = if let Self::Vote(ballot) = self { &ballot.resolution.actions[..] } else { &[] };
+        all.iter().cloned().map(Self::from)
+    }
+
     /// The user account that it opens.
     #[must_use]
     pub const fn opening(&self) -> Option<&OpenAccount> {

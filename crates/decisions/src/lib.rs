@@ -38,6 +38,7 @@ pub mod reads {
 pub mod detour;
 
 pub mod key_aliases;
+pub mod known_rules;
 
 pub mod pacing;
 pub mod quotas;

@@ -9,6 +9,7 @@ pub mod blocks;
 pub mod deliver;
 pub mod duplicates;
 pub mod history;
+mod known_rules;
 mod nodes;
 pub mod outgoing;
 pub mod payment;

@@ -74,8 +74,7 @@ impl Ledger {
     /// whose copy may be incomplete. Only its first slots show that the copy is complete.
     #[must_use]
     pub fn known_epochs(&self) -> Option<&Epochs> {
-        let never_had_slots = !self.core.shape.keeps_floats() && self.chains_needed() == 0;
-        let is_young = self.header.height.get() == 0 || never_had_slots;
+        let is_young = self.header.height.get() == 0 || self.core.shape.never_had_slots();
         Some(self.epochs()).filter(|epochs| !is_young || !epochs.is_empty())
     }
 

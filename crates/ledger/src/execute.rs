@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! time → copy for a move → expiries → deliveries → batches → end of block → sealing
-//!      → new validators, rules → policies → clearing → roots → header
+//!      → new validators, rules → policies → clearing → greetings → roots → header
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
@@ -122,6 +122,7 @@ impl Ledger {
         self.core.change_rules(&block);
         self.core.apply_updates(&mut block);
         self.end_clearing(&block, has_counted);
+        self.core.greet();
         let is_reconfigured = !block.rules_changes.is_empty()
             || validator_set != self.header.validator_set
             || self.bft().is_some_and(|bft| bft.since == block.height);
@@ -160,7 +161,8 @@ impl Ledger {
     ) -> Result<u64, InboxError> {
         self.core.check_kinds(delivery)?;
         let source = delivery.source();
-        let examined = self.core.channels.examine(&self.core.rules.cluster, delivery, verifier)?;
+        let (cluster, thaws) = (self.core.rules.cluster, self.core.thaws(delivery));
+        let examined = self.core.channels.examine(&cluster, delivery, verifier, thaws)?;
         self.core.channels.acknowledge(delivery);
         self.core.channels.change_inbox(source, |inbox| inbox.follow_successions(&examined));
         self.core.keep_former_sets(source, &examined.replaced);
@@ -171,6 +173,7 @@ impl Ledger {
                     inbox.freeze_for_broken_rule(delivery, &examined, applied);
                 });
                 let sequence = channels.received(source) + 1;
+                self.core.forbid_thaw(source);
                 return Err(InboxError::BrokenRule { sequence, rule: rule.to_owned() });
             }
         }
@@ -188,8 +191,11 @@ impl Ledger {
         let (core, source) = (&mut self.core, header.chain);
         match (message, &mut self.chain_state) {
             (Message::ValidatorSet(next), _) => core.channels.rotate(source, next.clone()),
-            (Message::Shape(bytes), chain_state) => match (ShapeMessage::of(bytes)?, chain_state) {
-                (ShapeMessage::NewValidators(_), _) => Ok(()),
+            (Message::Shape(bytes), chain_state) => match (core.decode_shape(bytes)?, chain_state) {
+                (ShapeMessage::NewValidators(number), _) => {
+                    core.take_greeting(source, number);
+                    Ok(())
+                }
                 (ShapeMessage::Epochs(begun), _) => core.learn_epochs(header, begun),
                 (ShapeMessage::CharterTaken(_), ChainState::Hf(_)) => core.confirm_chain(header),
                 (message, ChainState::User(user)) => {

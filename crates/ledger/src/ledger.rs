@@ -219,7 +219,7 @@ impl Ledger {
         if is_known && inbox.has_seen(header.height, &header.hash(self.cluster())) {
             return Ok(known);
         }
-        channels.try_examine(self.cluster(), delivery, verifier)?;
+        channels.try_examine(self.cluster(), delivery, verifier, self.core.thaws(delivery))?;
         Ok(if is_known { known } else { DeliveryCheck::Useful })
     }
 

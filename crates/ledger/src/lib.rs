@@ -19,8 +19,10 @@
 
 mod features;
 pub mod genesis;
+mod greetings;
 pub mod ledger;
 mod notices;
+pub mod thaw;
 
 mod execute;
 mod hf;

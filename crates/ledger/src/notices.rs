@@ -76,6 +76,7 @@ pub(crate) enum ShapeMessage {
     ExchangeLeg(ExchangeLeg),
 
     /// Between any chains, with the version of the set. Only its acknowledgement matters.
+    /// With the highest bit set it is a [greeting](crate::greetings).
     NewValidators(u64),
 }
 
@@ -112,6 +113,25 @@ canonical_enum!(ShapeMessage, "shape message", {
     30 => ExchangeLeg(ExchangeLeg),
     64 => Epochs(Vec<Epoch>),
 });
+
+/// The first version of the rules that takes messages with this tag. Release 0.3 takes all of its
+/// tags under version 7. A later tag may go only to a peer that has greeted with its version.
+pub(crate) const fn first_rules(tag: u8) -> Option<u64> {
+    match tag {
+        1..=30 | 64 => Some(7),
+        31..=33 => Some(9),
+        _ => None,
+    }
+}
+
+pub(crate) fn tag_of(message: &Message) -> Option<u8> {
+    if let Message::Shape(bytes) = message { bytes.0.first().copied() } else { None }
+}
+
+/// Whether it is that of `Charter`, `Scheme` or `Compliance`.
+pub(crate) const fn is_notice(tag: u8) -> bool {
+    matches!(tag, 21 | 24 | 27)
+}
 
 /// All rows are sent. The receiver owns the group's slots up to `last`.
 #[derive(Debug, Clone)]

@@ -29,6 +29,12 @@ pub const RULES_WITH_COMPLIANCE: u64 = 8;
 pub const RULES_WITH_BFT: u64 = 8;
 /// The first version under which the HF chain keeps the topology.
 pub const RULES_WITH_TOPOLOGY: u64 = 8;
+/// The newest version that release 0.2 knows.
+pub const RULES_OF_SECOND_RELEASE: u64 = 7;
+/// The newest version that release 0.3 knows.
+pub const RULES_OF_THIRD_RELEASE: u64 = 8;
+/// The first version under which chains tell each other their versions.
+pub const RULES_WITH_GREETINGS: u64 = 9;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -89,6 +95,9 @@ pub(crate) struct RulesVersion {
     /// No replica can run release 0.1 or 0.2, which know neither patches nor streamed snapshots.
     /// Execution does not depend on this.
     pub(crate) allows_patches: bool,
+    /// Chains tell each other their versions. A message of later rules waits in its channel, and
+    /// one that release 0.2 could not decode is tried again.
+    pub(crate) has_greetings: bool,
 }
 
 impl RulesVersion {
@@ -118,6 +127,7 @@ impl RulesVersion {
             has_compliance: version >= RULES_WITH_COMPLIANCE,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
             allows_patches: version >= 8,
+            has_greetings: version >= RULES_WITH_GREETINGS,
         }
     }
 }

@@ -32,7 +32,9 @@ use crate::features::charter::{ActLog, Governance};
 use crate::features::clearing::Tallies;
 use crate::features::compliance::Compliance;
 use crate::genesis::{Genesis, GenesisError};
+use crate::greetings::Peers;
 use crate::resharding::ShapeState;
+use crate::rules_version::RULES_MAX;
 use crate::signers::AccountSigners;
 use crate::state::account::Account;
 use crate::state::channels::Channels;
@@ -50,6 +52,9 @@ pub(crate) struct Core {
     pub(crate) signers: ExpiringTable<AccountSigners>,
     pub(crate) window: IdWindow,
     pub(crate) channels: Channels,
+    pub(crate) peers: Hashed<Peers>,
+    /// No part of the state: see [`Ledger::decode_like`](crate::Ledger::decode_like).
+    pub(crate) decoder: u64,
     pub(crate) terms: TermsState,
     pub(crate) shape: ShapeState,
     pub(crate) engine: Hashed<Option<EngineState>>,
@@ -90,6 +95,8 @@ impl Core {
             registry: Hashed::new(Registry::of(&genesis.assets, &genesis.institutions)?),
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
+            peers: Hashed::new(Peers::default()),
+            decoder: RULES_MAX,
             signers: ExpiringTable::default(),
             terms: TermsState::new(index_key),
             engine: Hashed::new(EngineState::at_genesis(genesis, chain)),
@@ -123,7 +130,7 @@ impl Core {
         }
         let is_known = |it| self.rules.version.has_shape || !matches!(it, &Message::Shape(_));
         let is_usual = self.rules.version.has_shape || delivery.certificate.successions.is_empty();
-        if is_usual && delivery.messages.iter().all(is_known) {
+        if is_usual && delivery.messages.iter().all(is_known) && !self.awaits_rules(delivery) {
             Ok(())
         } else {
             Err(InboxError::OldRules)

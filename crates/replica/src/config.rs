@@ -6,6 +6,7 @@ use thiserror::Error;
 use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::page::LARGE_TABLE_ROWS;
+use tributary_ledger::rules_version::RULES_MAX;
 use tributary_ledger::{
     GenesisError, IndexKey, InlineVerifier, RestoreError, SignatureVerifier, Validators,
 };
@@ -45,6 +46,8 @@ pub struct ReplicaConfig {
     /// Whether sealed pages leave memory once a checkpoint has saved them. The host must then keep
     /// them apart from the checkpoint's other pages, and do each [`SealedJob`](crate::SealedJob).
     pub keeps_sealed_on_disk: bool,
+    /// The newest version of the rules that it decodes. Tests lower it to imitate an older release.
+    pub known_rules: u64,
     /// For tests: see [`IndexKey::colliding`].
     #[doc(hidden)]
     pub has_colliding_hashes: bool,
@@ -133,6 +136,7 @@ impl ReplicaConfig {
             election_ticks: 13,
             limits: Limits::default(),
             streams_snapshots: false,
+            known_rules: RULES_MAX,
             verifier: Arc::new(InlineVerifier),
             accept_unproved_snapshots: false,
             keeps_sealed_on_disk: false,

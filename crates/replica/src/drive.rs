@@ -19,6 +19,7 @@ use tributary_types::{BlockHeight, Hash};
 
 use crate::effect::{Effect, ExecutedBlock, Fatality, Reply};
 use crate::engine::{Committed, LogPosition, Outgoing, Role, Tail, Work};
+use crate::old_freeze::{check_known, choose_decoder};
 use crate::pending::{InFlight, Requests};
 use crate::recovery::check_replay;
 use crate::replica::Replica;
@@ -222,6 +223,7 @@ impl Replica {
             }
             (Some(bytes), None) => {
                 let body = entry.decoded.take().map_or_else(|| decode_exact(bytes), Ok);
+                let body = body.and_then(|it| check_known(it, self.config.known_rules));
                 let body = body.map_err(|error| Fatality::Undecodable { index, error })?;
                 let prepared = self.ledger.prepare(&body);
                 if !self.supply_sealed(&prepared)? {
@@ -249,6 +251,7 @@ impl Replica {
         is_own: bool,
     ) -> Result<(), Fatality> {
         let body_root = root.unwrap_or_else(|| Body::root_of_bytes(bytes));
+        choose_decoder(&mut self.ledger, &self.config, self.old_freeze.through);
         let (body, verifier) = (prepared.body(), self.config.verifier.as_ref());
         let BlockResult { header, outcomes, deliveries } =
             self.ledger.execute_prepared(prepared, body_root, verifier, !is_own);

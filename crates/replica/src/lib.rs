@@ -61,6 +61,7 @@ mod health;
 mod lead;
 mod leave;
 mod membership;
+mod old_freeze;
 
 mod pending;
 mod reads;

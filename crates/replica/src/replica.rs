@@ -52,6 +52,7 @@ use crate::engine::{Engine, LogPosition, Tail};
 use crate::external_key::ExternalKey;
 use crate::handover::Handover;
 use crate::membership::Membership;
+use crate::old_freeze::OldFreeze;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
 use crate::recovery::{check_replay, last_certified, recover_ledger};
@@ -99,6 +100,7 @@ pub struct Replica {
     pub(crate) lost_disks: BTreeMap<u16, u64>,
     /// The certified header at start; replay must reproduce it.
     pub(crate) certified_before: Option<(BlockHeight, Hash)>,
+    pub(crate) old_freeze: OldFreeze,
     pub(crate) now: Option<Now>,
     ticked_at_ms: u64,
     /// When the last clock notice was sent; `None` to send one with the next tick.
@@ -146,6 +148,7 @@ impl Replica {
         let last = last_certified(restored.certified, &restored.log);
         let certified = last.as_ref().map(|(header, _)| header);
         let (log, lost_disk) = (restored.log, restored.recovering_lost_disk);
+        let old_freeze = OldFreeze::find(&config, &ledger, &log, executed.index, certified);
         let (engine, repair) =
             Engine::restore(&config, &ledger, executed, log, certified, lost_disk)?;
         let cluster = *ledger.cluster();
@@ -153,8 +156,8 @@ impl Replica {
         let (key, height) = (config.own_key(), ledger.header().height);
         let votes = Votes::new(validators.clone(), config.validator, key, height, last);
         let checkpoints = Checkpoints::in_turn(&config, validators.numbers.len(), saved);
-        let membership = Membership::at(validators.revision);
         let mut replica = Self {
+            membership: Membership::at(validators.revision),
             genesis: Arc::new(genesis.clone()),
             cluster,
             ledger,
@@ -164,7 +167,6 @@ impl Replica {
             clocks: Clocks::default(),
             votes,
             external_key: ExternalKey::default(),
-            membership,
             handover: Handover::default(),
             pending: Pending::new(config.limits),
             in_flight: VecDeque::new(),
@@ -179,6 +181,7 @@ impl Replica {
             witnesses: Witnesses::default(),
             lost_disks: BTreeMap::new(),
             certified_before,
+            old_freeze,
             now: None,
             ticked_at_ms: 0,
             clock_notice_sent_at_ms: None,
@@ -196,8 +199,7 @@ impl Replica {
             config,
         };
         replica.effects.extend(repair.map(|write| Effect::Persist(0, write)));
-        replica.replay()?;
-        Ok(replica)
+        replica.replay().map(|()| replica)
     }
 
     /// Checks and signs the restored state, then executes the committed entries.

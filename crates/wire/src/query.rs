@@ -214,6 +214,10 @@ pub enum Query {
         from: BlockHeight,
         before: BlockHeight,
     },
+    /// As [`Query::Governance`], which leaves out the actions that release 0.3 cannot decode.
+    WholeGovernance(Option<Hash>),
+    /// As [`Query::Acts`], which leaves them out too.
+    AllActs(u64),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

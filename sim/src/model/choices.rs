@@ -44,6 +44,8 @@ pub(super) enum Told {
     Answers(usize),
     /// The sender has handed the group of this number over, or declined it.
     Report(u64),
+    /// With the sender's version of the rules. The ledger chooses the moment.
+    Greeting(u64),
     Positions(AssetId),
     Accounts,
     Holds,
@@ -95,6 +97,7 @@ impl Chain {
             // What a joining chain is sent depends on how much it has acknowledged.
             let is_copy = !self.plan.is_active(peer);
             for (message, told) in choices.sent.get(&peer).into_iter().flatten() {
+                self.check_tag(peer, message)?;
                 let note = match told {
                     None if is_copy => None,
                     Some(Told::Predicted(note)) if is_copy => Some(note.clone()),

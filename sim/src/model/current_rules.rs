@@ -8,7 +8,7 @@ use super::operations::check_right;
 use super::rules::Version;
 
 /// The versions that an operator can set.
-const SETTABLE: [u64; 3] = [6, 7, 8];
+const SETTABLE: [u64; 4] = [6, 7, 8, 9];
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CurrentRules {

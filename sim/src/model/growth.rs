@@ -1,6 +1,7 @@
 //! A cluster that grows: what a chain knows of the shape, and the messages about it.
 
 mod former_owners;
+mod greetings;
 mod hand_over;
 mod orders;
 mod placement;
@@ -51,6 +52,9 @@ pub(super) struct Shape {
     refund_floors: Vec<(SlotRange, TimeMs)>,
     /// The slots that had sealed entries when they left.
     left_sealed: BTreeSet<Slot>,
+    has_given_slots: bool,
+    /// The versions with which other chains have greeted.
+    peer_rules: BTreeMap<ChainId, u32>,
 }
 
 /// The meaning of a message about the shape. Accounts and holds are the model's own.
@@ -58,6 +62,8 @@ pub(super) struct Shape {
 pub(crate) enum Note {
     Chain(ChainId, ValidatorSet),
     Limits(TermLimits),
+    /// With the sender's version of the rules.
+    Greeting(u32),
     Charter(Notice),
     /// With the version of the first charter that a user chain got.
     CharterTaken(u64),
@@ -99,6 +105,8 @@ impl Shape {
             placement,
             giving,
             has_copied: false,
+            has_given_slots: false,
+            peer_rules: BTreeMap::new(),
             parcel,
             former_owners,
             asked,
@@ -141,6 +149,7 @@ impl Chain {
                 }
                 Ok(None)
             }
+            Told::Greeting(version) => self.greeting(*version).map(Some),
             Told::Other => Ok(None),
             rows => self.note_of_rows(to, rows),
         }
@@ -151,6 +160,7 @@ impl Chain {
         let source = header.chain;
         match note {
             Note::Chain(id, validators) => self.add_peer(*id, validators),
+            Note::Greeting(version) => self.take_greeting(source, *version),
             Note::Charter(notice) => self.take_charter(notice),
             Note::CharterTaken(_) => self.take_confirmation(header),
             Note::Scheme(scheme) => self.take_scheme(scheme),

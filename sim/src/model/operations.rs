@@ -211,6 +211,9 @@ impl Chain {
 
     /// Sends a message to all active user chains, or to none.
     pub(crate) fn announce(&mut self, message: &Sent) -> Result<(), Refused> {
+        if message.note.as_ref().is_some_and(|note| self.is_early_notice(note)) {
+            return Err(OutcomeCode::LimitReached.into());
+        }
         let active = self.channels.iter_mut().filter(|(chain, _)| self.plan.is_active(**chain));
         let active: Vec<_> = active.map(|(_, channel)| channel).collect();
         if !active.iter().all(|channel| channel.has_room_for_request()) {

@@ -72,6 +72,8 @@ pub struct Version {
     pub(crate) has_compliance: bool,
     /// The chain can switch to BFT.
     pub(super) has_engines: bool,
+    /// Chains tell each other their versions.
+    pub(crate) has_greetings: bool,
 }
 
 impl Version {
@@ -98,6 +100,7 @@ impl Version {
             has_clearing: number >= 8,
             has_compliance: number >= 8,
             has_engines: number >= 8,
+            has_greetings: number >= 9,
         }
     }
 }

@@ -27,7 +27,7 @@ pub struct Inbox {
     digest: Hash,
     /// Hashes of the last certified headers.
     seen: BTreeMap<BlockHeight, Hash>,
-    /// Once set, this never changes, and the inbox accepts nothing more from the peer.
+    /// While this is set, the inbox accepts nothing from the peer. Only [`Inbox::thaw`] clears it.
     evidence: Option<Evidence>,
 }
 
@@ -300,6 +300,11 @@ impl Inbox {
                 certificate: delivery.certificate.clone(),
             }));
         }
+    }
+
+    /// Forgets a broken rule, so that its message can be delivered again. Equivocation stays.
+    pub fn thaw(&mut self) {
+        self.evidence.take_if(|it| matches!(it, Evidence::BrokenRule(_)));
     }
 
     /// Freezes the peer because it certified a second header at one height. That header is stored

@@ -292,7 +292,7 @@ impl ChainDriver {
 
     /// An idle chain waits for one input. A busy one takes inputs that are there already.
     fn take_inputs(&mut self, wait: Duration) {
-        if self.queues.take_space_wanted() {
+        if self.queues.take_space_wanted() || self.replica.take_log_cut_wanted() {
             self.replica.handle_space_wanted();
         }
         match self.progress {

@@ -1,6 +1,7 @@
 //! Reads that the state alone answers: pure functions of the ledger.
 
 use tributary_decisions::rights::Reader;
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_ledger::{Ledger, MerchantView};
 use tributary_wire::RefusalCause;
@@ -182,8 +183,12 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
         Query::StuckSlots(slots) => AnswerValue::StuckSlots(ledger.stuck_slots(*slots)),
         Query::Validators => AnswerValue::Validators(Box::new(ledger.validators_view())),
-        Query::Governance(after) => AnswerValue::Governance(Box::new(ledger.governance(*after))),
-        Query::Acts(skipped) => AnswerValue::Acts(ledger.acts(*skipped)),
+        Query::Governance(after) => {
+            AnswerValue::Governance(Box::new(ledger.governance_for(RULES_OF_THIRD_RELEASE, *after)))
+        }
+        Query::WholeGovernance(after) => AnswerValue::Governance(Box::new(ledger.governance(*after))),
+        Query::Acts(skip) => AnswerValue::Acts(ledger.acts_for(RULES_OF_THIRD_RELEASE, *skip)),
+        Query::AllActs(skipped) => AnswerValue::Acts(ledger.acts(*skipped)),
         Query::Epochs => AnswerValue::Epochs(Box::new(ledger.epochs_view())),
         Query::Channels => {
             let all = ledger.channel_status().into_iter();

@@ -24,6 +24,7 @@ use crate::history::archive::blocks::BlockReader;
 use crate::history::archive::marks::Marks;
 use crate::history::archive::missing::MissingBlocks;
 use crate::node::measure;
+use crate::node::network::PeerArchive;
 use crate::storage::sealed::ChainPages;
 use crate::storage::snapshots::KeptSnapshots;
 
@@ -53,6 +54,8 @@ pub struct ChainHandle {
     pub missing: Arc<MissingBlocks>,
     pub snapshots: Arc<KeptSnapshots>,
     pub sealed: Arc<ChainPages>,
+    /// Lists the chain's other validators.
+    pub others: Arc<dyn Fn() -> Vec<PeerArchive> + Send + Sync>,
     /// The state that [`ChainHandle::read_state`] reads.
     pub read_point: ReadPoint,
 }

@@ -89,6 +89,8 @@ pub struct PublishedStatus {
     pub status: ReplicaStatus,
     /// Block time of its state.
     pub time: TimeMs,
+    /// The version of its rules.
+    pub rules: u64,
     /// Whether its rules show an institution only what concerns it.
     pub restricts_reads: bool,
     /// Whether the chain or the topology has removed this validator.

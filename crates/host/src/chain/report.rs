@@ -39,7 +39,9 @@ impl ChainDriver {
         {
             tracing::info!("chain {} is {epochs}", self.chain);
         }
-        self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
+        let rules = ledger.rules_version();
+        let published = PublishedStatus { status, time, rules, restricts_reads, has_left };
+        self.outputs.published.set(published);
     }
 
     pub(super) fn engine_status(&self) -> EngineStatus {

@@ -45,7 +45,7 @@ pub fn execute(
     sealed.supply(ledger, &decoded)?;
     let result = match Ledger::restore_in(header, &decoded) {
         Some(earlier) => ledger.execute_restore(earlier).map_err(invalid)?.1,
-        None => ledger.execute_with(&decoded, root, signatures),
+        None => ledger.execute_recorded(header, &decoded, root, signatures),
     };
     if result.header != *header {
         return Err(ReplayError::OtherHeader(Box::new(result.header)));

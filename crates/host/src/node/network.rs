@@ -41,6 +41,7 @@ pub struct PeerNetwork {
 /// The archive of another validator of a chain.
 #[derive(Debug)]
 pub struct PeerArchive {
+    pub validator: u16,
     chain: ChainId,
     link: PeerLink,
 }
@@ -58,8 +59,8 @@ impl PeerNetwork {
     /// Lists the archives of the validators that the topology has at each call.
     pub fn archives(&self) -> impl Fn() -> Vec<PeerArchive> + Send + Sync + use<> {
         let (chain, links) = (self.chain, self.links.clone());
-        let archive = move |link: &PeerLink| PeerArchive { chain, link: link.clone() };
-        move || links.borrow().iter().flat_map(BTreeMap::values).map(archive).collect()
+        let archive = move |(validator, link): (&u16, &PeerLink)| PeerArchive { validator: *validator, chain, link: link.clone() };
+        move || links.borrow().iter().flatten().map(archive).collect()
     }
 
     /// Whether the topology still has this replica.

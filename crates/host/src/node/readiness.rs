@@ -130,6 +130,7 @@ mod tests {
             published.set(PublishedStatus {
                 status,
                 time: TimeMs::new(1),
+                rules: 5,
                 restricts_reads: false,
                 has_left: false,
             });

@@ -152,6 +152,7 @@ impl Executor {
         published.set(PublishedStatus {
             status: ReplicaStatus { height, last_certified: height, ..ReplicaStatus::default() },
             time: header.time,
+            rules: ledger.rules_version(),
             restricts_reads: ledger.restricts_reads(),
             has_left: false,
         });

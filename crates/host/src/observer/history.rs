@@ -245,6 +245,7 @@ impl History {
             missing: Arc::default(),
             snapshots: Arc::default(),
             sealed: Arc::new(sealed),
+            others: Arc::new(Vec::new),
             read_point: ReadPoint::NEWEST,
         };
         (handle, requests, certified_sender)

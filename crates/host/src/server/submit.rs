@@ -17,6 +17,7 @@ use tributary_wire::node::{EARLIER_BATCHES_MAX, NodeError, Submitted};
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, Turn};
 use crate::node::measure;
 use crate::server::duplicates::{DuplicateCheck, keyed_items};
+use crate::server::known_rules::ask_validators;
 use crate::signatures::SignaturePool;
 
 /// Batches up to this size without owner signatures are verified on the calling task. On a busy
@@ -83,6 +84,7 @@ impl Admission {
             chain.owners(debited).await.inspect_err(give_back)?
         };
         let batch = self.verify(batch, owners).await?;
+        ask_validators(chain, &batch).await?;
         let keyed = keyed_items(&batch);
         let room =
             chain.published.pacer.admit(&batch, wait_for_room).await.inspect_err(|error| {

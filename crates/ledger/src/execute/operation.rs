@@ -9,6 +9,7 @@ use crate::collections::table::Table;
 use crate::execute::movement::{check_hf_slot, check_user_slot};
 use crate::genesis::ChainKind;
 use crate::refusal::{Refusal, ensure};
+use crate::rules_version::RULES_WITH_GREETINGS;
 use crate::state::Core;
 use crate::state::rules::Rules;
 
@@ -75,9 +76,23 @@ impl Core {
                     true => is_resolved,
                     false => self.registry.get().is_operator(institution),
                 };
-                if has_right { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
+                let is_allowed = has_right || self.may_raise_new_chain(institution, action);
+                ensure(is_allowed, OutcomeCode::Unauthorized)
             }
         }
+    }
+
+    /// The charter's notice raises an added chain only to version 8. Any member may take it to 9
+    /// before its first accounts. It then takes those only once the HF chain has that version too.
+    fn may_raise_new_chain(&self, member: InstitutionId, action: &Action) -> bool {
+        let (Action::SetRules(set), Some(charter)) = (action, &self.governance.get().charter) else {
+            return false;
+        };
+        (set.version, set.limits) == (RULES_WITH_GREETINGS, None)
+            && charter.member(member).is_some()
+            && !charter.is_suspended(member)
+            && self.shape.never_had_slots()
+            && !self.channels.peers().any(|peer| self.is_in_step_with(peer))
     }
 
     /// Whether the chain's rules have this action. A change of the rules runs under every version:
@@ -86,7 +101,7 @@ impl Core {
         if let Action::SetRules(set) = action {
             return SETTABLE_VERSIONS.contains(&set.version);
         }
-        action.info().first_rules <= self.rules.state.get().version
+        action.first_rules() <= self.rules.state.get().version
     }
 }
 

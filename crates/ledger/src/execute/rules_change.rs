@@ -43,6 +43,12 @@ impl Ledger {
         }
     }
 
+    /// The version of [`Ledger::rules`], without counting anything.
+    #[must_use]
+    pub const fn rules_version(&self) -> u64 {
+        self.core.rules.state.get().version
+    }
+
     /// Whether nodes show an institution only what concerns it.
     #[must_use]
     pub const fn restricts_reads(&self) -> bool {

@@ -31,6 +31,7 @@ pub(crate) use self::log::ActLog;
 pub use self::standing::{Needed, Standing};
 
 use crate::ledger::Ledger;
+use crate::rules_version::RULES_MAX;
 use crate::state::parts::Optional;
 
 /// A page of proposals or acts ends once it has this many bytes.
@@ -157,7 +158,16 @@ impl Ledger {
     /// With one page of the proposals after this hash. The page after the last one is empty.
     #[must_use]
     pub fn governance(&self, after: Option<Hash>) -> GovernanceView {
-        let later = self.proposals(self.header.time).filter(|(it, _)| Some(it.hash) > after);
+        self.governance_for(RULES_MAX, after)
+    }
+
+    /// As [`Ledger::governance`], without the proposals that have actions of later rules.
+    #[must_use]
+    pub fn governance_for(&self, rules: u64, after: Option<Hash>) -> GovernanceView {
+        let is_known = |action: &AdminAction| action.first_rules() <= rules;
+        let later = self
+            .proposals(self.header.time)
+            .filter(|(it, _)| Some(it.hash) > after && it.resolution.actions.iter().all(is_known));
         let page = first_page(later, |(proposal, _)| proposal.to_bytes().len());
         GovernanceView {
             charter: self.charter().cloned(),
@@ -170,8 +180,14 @@ impl Ledger {
     /// One page of this chain's log, after its first `skipped` acts.
     #[must_use]
     pub fn acts(&self, skipped: u64) -> Vec<Act> {
-        let later =
-            self.core.acts.all().iter().skip(usize::try_from(skipped).unwrap_or(usize::MAX));
+        self.acts_for(RULES_MAX, skipped)
+    }
+
+    /// As [`Ledger::acts`], of a log without the actions of later rules.
+    #[must_use]
+    pub fn acts_for(&self, rules: u64, skipped: u64) -> Vec<Act> {
+        let known = self.core.acts.all().iter().filter(|it| it.action.first_rules() <= rules);
+        let later = known.skip(usize::try_from(skipped).unwrap_or(usize::MAX));
         first_page(later, |act| act.to_bytes().len()).cloned().collect()
     }
 }

@@ -10,6 +10,7 @@ use tributary_chain::{Action, Batch, Body};
 use tributary_types::{ChainId, InstitutionId, OutcomeCode, PaymentKind, PublicKey};
 
 use super::Ledger;
+use crate::rules_version::RULES_OF_THIRD_RELEASE;
 
 /// More than a body needs beside its requests: for all clock reports, and the next proposer.
 const BODY_FRAME_BYTES_MAX: usize = 1 << 10;
@@ -67,6 +68,10 @@ pub enum AdmissionError {
     NoTopology,
     #[error("the batch returns a transfer from an account of another chain. No money moved: retry")]
     MisroutedReturn,
+    #[error(
+        "chain {chain} needs rules version {needed} for this: an operator must run `tributary rules upgrade`"
+    )]
+    NeedsRules { chain: ChainId, needed: u64 },
 }
 
 impl Ledger {
@@ -118,7 +123,11 @@ impl Ledger {
                 let checked = self.core.check_operation(batch.institution, &operation.action, true);
                 checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
             } else if !self.core.has_action(&operation.action) {
+                let (chain, needed) = (self.chain(), operation.action.first_rules());
                 return Err(match operation.action {
+                    _ if needed > RULES_OF_THIRD_RELEASE => {
+                        AdmissionError::NeedsRules { chain, needed }
+                    }
                     Action::Vote(_) | Action::ChangeCharter(_) => AdmissionError::NoCharters,
                     Action::AddDocument(_) | Action::AnswerDocument(_) => {
                         AdmissionError::NoDocuments

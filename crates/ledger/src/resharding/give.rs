@@ -96,6 +96,11 @@ impl UserChain {
         if core.is_given_up(group.slots.chain) {
             return Err(Obstacle::Channel);
         }
+        if core.awaits_greeting(group.slots.chain) {
+            // The greeting and the HF chain's order come through different channels.
+            let may_come = leaving.is_some_and(|(_, until)| time < until);
+            return if may_come { Ok(()) } else { Err(Obstacle::Full) };
+        }
         core.shape.rows_by_slot.update(core.accounts.rows());
         if Account::count(core, group.slots) + core.rows_beside_accounts(group.slots)
             > GROUP_ROWS_MAX

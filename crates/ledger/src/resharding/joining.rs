@@ -34,7 +34,9 @@ impl Core {
     /// Sends a message to every user chain. Sends nothing if the outbox of an active one is full.
     pub(crate) fn announce(&mut self, message: &Message) -> Result<(), Refusal> {
         let chains = self.active_chains();
-        if !chains.iter().all(|chain| self.channels.can_send_request(*chain)) {
+        if !chains.iter().all(|chain| self.channels.can_send_request(*chain))
+            || self.is_early_notice(message)
+        {
             return Err(OutcomeCode::LimitReached.into());
         }
         self.announce_to(chains, message);

@@ -142,6 +142,15 @@ impl ShapeState {
         !self.slots.get().is_empty
     }
 
+    pub(crate) const fn never_had_slots(&self) -> bool {
+        !self.keeps_floats() && self.slots.get().chains_needed == 0
+    }
+
+    /// Whether this chain knows of an added chain or a move.
+    pub(crate) const fn has_changed(&self) -> bool {
+        self.has_moves() || !self.added.get().is_empty() || self.plan.get().steps_started > 0
+    }
+
     /// `None` for a chain of the genesis.
     pub(crate) fn status(&self, chain: ChainId) -> Option<ChainStatus> {
         self.added.get().iter().find(|added| added.id == chain).map(|added| added.status)
@@ -230,6 +239,12 @@ impl Core {
     pub(crate) fn refund_cutoff(&self, time: TimeMs, chosen: impl Fn(SlotRange) -> bool) -> TimeMs {
         let floors = self.shape.slots.get().refund_floors.iter().filter(|it| chosen(it.0));
         floors.map(|it| it.1).fold(self.rules.state.get().refund_cutoff(time), Ord::max)
+    }
+
+    /// Whether this chain expects a group from `peer`, or is giving one to it.
+    pub(crate) fn is_in_step_with(&self, peer: ChainId) -> bool {
+        self.shape.slots.get().expected.is_some_and(|group| group.giver == peer)
+            || self.giving().is_some_and(|it| it.group.slots.chain == peer)
     }
 
     pub(super) fn tell_hf_chain(&mut self, message: ShapeMessage) {

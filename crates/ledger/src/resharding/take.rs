@@ -14,9 +14,13 @@ impl Core {
     pub(super) fn expect_group(&mut self, group: Group) {
         let has_room = self.shape.slots.get().former_owners.len() < FORMER_OWNERS_MAX
             && self.moving_tables().iter().all(|table| (table.has_room)(self));
+        // One member may have raised this chain's rules alone.
+        let is_ahead = self.governance.get().charter.is_some()
+            && self.shape.never_had_slots()
+            && self.awaits_greeting(self.rules.hf_chain);
         let obstacle = match self.is_given_up(group.giver) {
             true => Some(Obstacle::Channel),
-            false => (!has_room).then_some(Obstacle::Full),
+            false => (!has_room || is_ahead).then_some(Obstacle::Full),
         };
         self.shape.slots.change().expected = obstacle.is_none().then_some(group);
         self.tell_hf_chain(match obstacle {

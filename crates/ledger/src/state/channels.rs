@@ -1,6 +1,7 @@
 //! The channels of one chain: an inbox and an outbox for every peer, and the Merkle tree that
 //! headers commit to.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use tributary_chain::channel::{Examined, OUTBOX_MESSAGES_MAX, RotationError, channels_root};
@@ -103,8 +104,12 @@ impl Channels {
         cluster: &Hash,
         delivery: &Delivery,
         verifier: &dyn SignatureVerifier,
+        thaws: bool,
     ) -> Result<Examined, InboxError> {
-        let examined = self.try_examine(cluster, delivery, verifier);
+        let examined = self.try_examine(cluster, delivery, verifier, thaws);
+        if thaws && matches!(examined, Ok(_) | Err(InboxError::Equivocation(_))) {
+            self.change_inbox(delivery.source(), Inbox::thaw);
+        }
         if let (Err(InboxError::Equivocation(_)), Some(channel)) =
             (&examined, self.get_mut(delivery.source()))
         {
@@ -113,15 +118,20 @@ impl Channels {
         examined
     }
 
-    /// Checks a delivery without changes.
+    /// Checks a delivery without changes. With `thaws`, a broken rule does not refuse it.
     pub(crate) fn try_examine(
         &self,
         cluster: &Hash,
         delivery: &Delivery,
         verifier: &dyn SignatureVerifier,
+        thaws: bool,
     ) -> Result<Examined, InboxError> {
         let source = delivery.source();
         let inbox = self.inbox(source).ok_or(InboxError::UnknownSource(source))?;
+        let mut inbox = Cow::Borrowed(inbox);
+        if thaws {
+            inbox.to_mut().thaw();
+        }
         inbox.examine_with(cluster, self.own, delivery, &|check| verifier.verify_vote(check))
     }
 

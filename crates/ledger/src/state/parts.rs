@@ -115,6 +115,8 @@ impl Core {
             signers,
             window,
             channels,
+            peers,
+            decoder: _,
             terms,
             shape,
             engine,
@@ -164,6 +166,7 @@ impl Core {
         visit(section::GOVERNANCE, governance, Stays);
         visit(section::ACTS, acts, Stays);
         visit(section::ENGINE, engine, Stays);
+        visit(section::PEERS, peers, Stays);
         if version.has_compliance {
             compliance.each_part(visit);
         }
@@ -323,4 +326,6 @@ pub(crate) mod section {
     pub(crate) const ORDERS: u8 = 47;
     /// One page (HF chain), from the first change of the topology on.
     pub(crate) const TOPOLOGY: u8 = 48;
+    /// One page, from the first greeting or broken rule under version 9 on.
+    pub(crate) const PEERS: u8 = 49;
 }

@@ -9,7 +9,7 @@ use tributary_types::{BlockHeight, ChainId, Hash, SlotRange, TimeMs, canonical};
 
 use crate::collections::hashed::Hashed;
 use crate::genesis::{ChainKind, Genesis, GenesisError, Parameters};
-use crate::rules_version::{RULES_OF_ADDED_CHAIN, RulesVersion};
+use crate::rules_version::{RULES_OF_ADDED_CHAIN, RULES_OF_THIRD_RELEASE, RulesVersion};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
@@ -59,6 +59,11 @@ impl RulesState {
 }
 
 impl Rules {
+    /// The version to which a notice raises its receiver, whose nodes may know no later one.
+    pub(crate) fn version_in_notices(&self) -> u64 {
+        self.state.get().version.min(RULES_OF_THIRD_RELEASE)
+    }
+
     /// The rules of one chain. The genesis must be valid.
     pub(crate) fn of(genesis: &Genesis, chain: ChainId) -> Result<Self, GenesisError> {
         genesis.validate()?;

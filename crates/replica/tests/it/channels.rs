@@ -2,15 +2,17 @@
 //! change.
 
 use tributary_chain::certificate::Vote;
+use tributary_chain::compliance::{ComplianceChange, InstitutionQuota, QuotaChange};
+use tributary_chain::set_rules::SetRules;
 use tributary_chain::operation::{Action, FloatPolicy, OpenMerchant, Operation};
 use tributary_chain::{Batch, Body, Certificate, ClockReport, Delivery, InboxError, Message};
 use tributary_ledger::{Genesis, Ledger};
-use tributary_replica::{Reply, RequestId};
+use tributary_replica::{Replica, ReplicaConfig, Reply, RequestId};
 use tributary_types::{AccountId, Amount, Encode, TimeMs};
 
 use crate::cluster::Cluster;
 use crate::fixture::{
-    BANK, CHAIN, HF_CHAIN, POUND, START, bank_key, id, merchant, merchant_name, pay, validator_key,
+    BANK, CHAIN, HF_CHAIN, POUND, START, bank_key, config, genesis, id, merchant, merchant_name, pay, validator_key,
 };
 use crate::proposers::at_rest;
 
@@ -37,7 +39,11 @@ impl HfChain {
             asset: POUND,
             float: FloatPolicy::default(),
         };
-        let operation = Operation { id: id(number, START, 3), action: Action::OpenMerchant(open) };
+        self.operate(number, Action::OpenMerchant(open));
+    }
+
+    fn operate(&mut self, number: u64, action: Action) {
+        let operation = Operation { id: id(number, START, 3), action };
         let cluster = self.genesis.hash();
         let batch =
             Batch::sign(&cluster, HF_CHAIN, BANK, &bank_key(), vec![operation], vec![], vec![]);
@@ -253,4 +259,39 @@ fn under_bft_settlement_gets_blocks_of_its_own_only_once_batches_stop() {
     cluster.run(200);
     assert_eq!(channel(&cluster).acknowledged, sent);
     assert_eq!(cluster.replica(proposer).bft_status().unwrap().failed_rounds, 0);
+}
+
+#[test]
+fn a_block_with_two_results_keeps_its_own_after_a_restart_and_a_lost_disk() {
+    for known_rules in [7, 8] {
+        let mut genesis = genesis(3);
+        genesis.parameters.rules = 7;
+        let mut hf = HfChain::new(&genesis);
+        hf.operate(1, Action::SetRules(SetRules { chain: HF_CHAIN, version: 8, limits: None }));
+        let quota = Some(InstitutionQuota { per_second: 100, burst: 100 });
+        let change = ComplianceChange::SetQuota(QuotaChange { institution: None, quota });
+        hf.operate(2, Action::ChangeCompliance(Box::new(change)));
+        let configs = (0..3).map(|it| ReplicaConfig { known_rules, ..config(it) }).collect();
+        let (mut cluster, freezes) = (Cluster::with_genesis(genesis, configs, 1), known_rules == 7);
+        cluster.commit(1);
+        let request = cluster.deliver(cluster.leader().unwrap(), hf.delivery(0));
+        cluster.commit(2);
+        cluster.run(1_000);
+        assert_eq!(delivered(&cluster, request).is_err(), freezes);
+        for validator in 0..3 {
+            cluster.crash(validator);
+            cluster.node(validator).config = config(validator);
+            cluster.restart(validator);
+            cluster.settle();
+            cluster.act(validator, |it| assert_eq!(it.take_log_cut_wanted(), freezes));
+            cluster.act(validator, Replica::handle_space_wanted);
+            cluster.run(500);
+        }
+        cluster.lose_disk(0);
+        cluster.restart(0);
+        cluster.commit(3);
+        cluster.settle();
+        assert_eq!(cluster.replica(0).ledger().header(), cluster.replica(1).ledger().header());
+        assert_eq!(cluster.replica(0).ledger().has_old_freeze(), freezes);
+    }
 }

@@ -133,6 +133,8 @@ impl Query {
             | Self::Epochs
             | Self::Governance(_)
             | Self::Acts(_)
+            | Self::WholeGovernance(_)
+            | Self::AllActs(_)
             | Self::ProveRoutes
             | Self::ProveShape
             | Self::ProveTopology

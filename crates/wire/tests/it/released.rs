@@ -101,6 +101,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "ReceiptPath", NEW_REPLY),
     ("Query", "Acts", NEW_REQUEST),
     ("AnswerValue", "Acts", NEW_REPLY),
+    ("Query", "WholeGovernance", NEW_REQUEST),
+    ("Query", "AllActs", NEW_REQUEST),
     ("Action", "change_charter", "only under rules 8; released programs are refused its proof"),
     ("Action", "vote", "only under rules 8; released programs are refused its proof"),
     ("Action", "add_document", "only under rules 8; released programs are refused its proof"),

@@ -59,7 +59,7 @@ pub struct Authority {
     pub scheme_arrived_with: Option<u64>,
     /// The same for a policy or a regulator.
     pub policy_arrived_with: Option<u64>,
-    /// The operations that a resolution allowed.
+    /// The operations that a resolution allowed, or that any member may order on a new chain.
     pub resolved: Vec<PaymentId>,
     /// The successors that have acted, each with the institution that has left.
     pub successors: Vec<(InstitutionId, InstitutionId)>,
@@ -91,6 +91,9 @@ impl Chain {
         operation: &Operation,
     ) -> Result<(), Refused> {
         let Operation { id, action } = operation;
+        if matches!(action, Action::Vote(_)) && action.first_rules() > self.current.version {
+            return Err(OutcomeCode::Malformed.into());
+        }
         let (governance, now) = (&self.governance, self.block.time);
         let passed = governance.proposals.values().find(|it| {
             it.action == *action
@@ -99,6 +102,10 @@ impl Chain {
                 && governance.allowed_from(it).is_some_and(|from| from <= now)
         });
         let Some(signers) = passed.map(|it| governance.signers(it)) else {
+            if self.may_raise_new_chain(by, action) {
+                self.block.authority.resolved.push(*id);
+                return self.operate(by, operation, true);
+            }
             let has_right = governance.charter.is_none()
                 && self.registry.is_operator(by)
                 && !matches!(action, Action::ChangeCharter(_));

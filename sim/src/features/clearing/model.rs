@@ -31,7 +31,7 @@ pub(crate) type Party = Option<InstitutionId>;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clearing {
-    pub(super) schemes: BTreeMap<AssetId, Scheme>,
+    pub(crate) schemes: BTreeMap<AssetId, Scheme>,
     rows: BTreeMap<(AssetId, Party), Row>,
     /// The assets that institutions paid each other here before the count.
     uncounted: BTreeSet<AssetId>,

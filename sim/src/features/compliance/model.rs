@@ -48,7 +48,7 @@ pub(crate) struct Compliance {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct InForce {
-    pub(super) has_begun: bool,
+    pub(crate) has_begun: bool,
     /// Each with the versions that it names.
     pub(super) releases: BTreeMap<PolicyId, (Release, Vec<PolicyVersion>)>,
     pub(super) regulators: Vec<Regulator>,
@@ -118,7 +118,7 @@ impl Chain {
             ComplianceChange::SetQuota(_) => return Err(WrongChain.into()),
             ComplianceChange::SetDealerKey(change) => self.check_dealer_key(change)?,
         };
-        self.announce(&Note::Compliance(update.clone(), self.current.version).into())?;
+        self.announce(&Note::Compliance(update.clone(), self.version_in_notices()).into())?;
         self.compliance.in_force.apply(&update);
         self.tally(Ok(line))
     }

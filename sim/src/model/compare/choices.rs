@@ -90,6 +90,7 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
             Told::Predicted(Note::TransferMoved(Decode::decode(reader)?, Decode::decode(reader)?))
         }
         18 => Told::Predicted(Note::Placement(Decode::decode(reader)?)),
+        19 => u64::decode(reader)?.checked_sub(1 << 63).map_or(Told::Other, Told::Greeting),
         21 => Told::Predicted(Note::Charter(Notice {
             charter: Decode::decode(reader)?,
             institutions: Decode::decode(reader)?,
@@ -113,7 +114,7 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
             Decode::decode(reader)?,
         )),
         // The signers, 23, and the profiles, 28, travel with their accounts in the model.
-        6 | 9 | 19 | 20 | 23 | 28 => Told::Other,
+        6 | 9 | 20 | 23 | 28 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
     })
 }

@@ -56,6 +56,10 @@ impl Chain {
         let mut pending = self.in_transit.values().flatten().map(|it| it.debit).chain(refunded);
         let pending = pending.find(|user| slots.has_user(*user));
         expect((self.id, self.block.height), "a pending user that leaves", &None, &pending)?;
+        if self.awaits_greeting(slots.chain) {
+            return Err(self.differs("slots for a chain that has not greeted", "stay", slots));
+        }
+        self.shape.has_given_slots = true;
 
         self.shape.left_sealed.extend(self.terms.sealed_slots().filter(|it| slots.contains(*it)));
         self.shape.parcel = Some(Parcel {

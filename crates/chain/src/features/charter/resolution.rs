@@ -121,6 +121,12 @@ impl AdminAction {
         })
     }
 
+    /// The first version of the rules that has it.
+    #[must_use]
+    pub fn first_rules(&self) -> u64 {
+        Action::from(self.clone()).first_rules()
+    }
+
     /// The chain that executes it.
     #[must_use]
     pub const fn chain(&self, hf_chain: ChainId) -> ChainId {

@@ -219,6 +219,7 @@ impl ReplicaStarter {
             missing,
             snapshots: Arc::clone(&outputs.snapshots.kept),
             sealed: Arc::new(sealed),
+            others: Arc::new(outputs.network.archives()),
             read_point: ReadPoint::NEWEST,
         };
         let queues = Queues { completions, peers, requests, space_wanted };

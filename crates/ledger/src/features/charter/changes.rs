@@ -11,6 +11,7 @@ use tributary_types::{ChainId, InstitutionId, OutcomeCode, canonical};
 use crate::execute::block::Block;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::resharding::ShapeMessage;
+use crate::rules_version::RULES_OF_THIRD_RELEASE;
 use crate::shape::ChainStatus;
 use crate::state::Core;
 
@@ -21,7 +22,7 @@ pub(crate) struct CharterNotice {
     /// The entries of the registry that change with it.
     institutions: Vec<InstitutionEntry>,
     cancelled: Vec<ChainId>,
-    /// The HF chain's version of the rules. A chain with an older one could take no ballot.
+    /// The HF chain's version of the rules, at most 8. A chain with an older one could take no ballot.
     rules: u64,
 }
 canonical!(CharterNotice { charter: Charter, institutions: Vec<InstitutionEntry>, cancelled: Vec<ChainId>, rules: u64 });
@@ -90,7 +91,7 @@ impl Core {
             charter,
             institutions,
             cancelled: self.cancelled_chains(),
-            rules: self.rules.state.get().version,
+            rules: self.rules.version_in_notices(),
         }
     }
 
@@ -227,7 +228,7 @@ impl Core {
             return Err(RuleBroken("charter that cannot be met"));
         }
         if self.governance.get().charter.is_none() {
-            if !SETTABLE_VERSIONS.contains(&notice.rules) {
+            if !(*SETTABLE_VERSIONS.start()..=RULES_OF_THIRD_RELEASE).contains(&notice.rules) {
                 return Err(RuleBroken("charter under unknown rules"));
             }
             let hf_chain = self.rules.hf_chain;

@@ -6,7 +6,7 @@
 use tributary_chain::Outbox;
 use tributary_chain::clearing::Backing;
 use tributary_chain::operation::{AssetEntry, RegistryChange};
-use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules};
+use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::SHAPE_MESSAGE_BYTES_MAX;
 use tributary_types::{AssetId, BlockHeight, ChainId, TimeMs, canonical, canonical_enum};
 
@@ -16,7 +16,7 @@ use crate::execute::block::Block;
 use crate::limits::{CLEARING_MEMBERS_MAX, CLEARING_TOTAL_MAX};
 use crate::refusal::RuleBroken;
 use crate::resharding::ShapeMessage;
-use crate::rules_version::RULES_WITH_CLEARING;
+use crate::rules_version::{RULES_OF_THIRD_RELEASE, RULES_WITH_CLEARING};
 use crate::state::Core;
 
 /// With so many unacknowledged reports, or rows in them, a chain sends no further one.
@@ -107,6 +107,10 @@ impl SchemeNotice {
 }
 
 impl Reporting {
+    pub(crate) const fn has_schemes(&self) -> bool {
+        !self.schemes.is_empty()
+    }
+
     pub(super) fn place_of(&self, asset: AssetId) -> Result<usize, usize> {
         self.schemes.binary_search_by_key(&asset, |it| it.notice.asset.id)
     }
@@ -119,7 +123,7 @@ impl Core {
         block: &mut Block,
     ) -> Result<(), RuleBroken> {
         if !self.rules.version.has_clearing {
-            if !(RULES_WITH_CLEARING..=*SETTABLE_VERSIONS.end()).contains(&notice.rules) {
+            if !(RULES_WITH_CLEARING..=RULES_OF_THIRD_RELEASE).contains(&notice.rules) {
                 return Err(RuleBroken("scheme under unknown rules"));
             }
             block.rules_changes.push(SetRules {

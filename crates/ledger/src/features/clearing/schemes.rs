@@ -288,7 +288,7 @@ impl Core {
             asset: asset.clone(),
             backing,
             is_enforced,
-            rules: self.rules.state.get().version,
+            rules: self.rules.version_in_notices(),
         };
         self.announce(&ShapeMessage::Scheme(notice.clone()).into())?;
         self.follow_scheme(notice);

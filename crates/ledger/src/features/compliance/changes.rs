@@ -9,7 +9,7 @@ use tributary_chain::policy::release::{Release, ReleasedPolicy};
 use tributary_chain::policy::{PolicyId, PolicyVersion};
 use tributary_chain::quote::DealerKey;
 use tributary_chain::regulator::{REGULATORS_MAX, Regulator};
-use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules};
+use tributary_chain::set_rules::SetRules;
 use tributary_types::{
     ChainId, Encode as _, InstitutionId, OutcomeCode, Position, TimeMs, canonical, canonical_enum,
 };
@@ -25,7 +25,7 @@ use crate::limits::{
 };
 use crate::refusal::{Refusal, RuleBroken, ensure};
 use crate::resharding::ShapeMessage;
-use crate::rules_version::RULES_WITH_COMPLIANCE;
+use crate::rules_version::{RULES_OF_THIRD_RELEASE, RULES_WITH_COMPLIANCE};
 use crate::state::Core;
 
 #[derive(Debug, Clone)]
@@ -110,7 +110,7 @@ impl Core {
     }
 
     fn compliance_notice(&self, update: Update) -> ShapeMessage {
-        ShapeMessage::Compliance(ComplianceNotice { update, rules: self.rules.state.get().version })
+        ShapeMessage::Compliance(ComplianceNotice { update, rules: self.rules.version_in_notices() })
     }
 
     fn publish_version(&mut self, table: &PolicyVersion, time: TimeMs) -> Result<(), Refusal> {
@@ -215,7 +215,7 @@ impl Core {
             return Err(RuleBroken("impossible policy, regulator, quota or dealer"));
         }
         if !self.rules.version.has_compliance {
-            if !(RULES_WITH_COMPLIANCE..=*SETTABLE_VERSIONS.end()).contains(&rules) {
+            if !(RULES_WITH_COMPLIANCE..=RULES_OF_THIRD_RELEASE).contains(&rules) {
                 return Err(RuleBroken("policy under unknown rules"));
             }
             let chain = self.rules.chain;

@@ -43,7 +43,7 @@ impl Chain {
     /// Under a charter, all chains learn that a joining chain is cancelled.
     pub(crate) fn announce_cancelled(&mut self, chain: ChainId) -> Result<(), Refused> {
         let Some(charter) = self.governance.charter.clone() else { return Ok(()) };
-        let (mut cancelled, rules) = (self.plan.cancelled(), self.current.version);
+        let (mut cancelled, rules) = (self.plan.cancelled(), self.version_in_notices());
         cancelled.push(chain);
         self.publish(&Notice { charter, institutions: Vec::new(), cancelled, rules })?;
         self.governance.unconfirmed.remove(&chain);
@@ -126,7 +126,7 @@ impl Chain {
         if let CharterChange::Remove(Departure { institution: id, name, .. }) = *change {
             institutions.push(InstitutionEntry { id, name, keys: Vec::new(), operator: false });
         }
-        let (cancelled, rules) = (self.plan.cancelled(), self.current.version);
+        let (cancelled, rules) = (self.plan.cancelled(), self.version_in_notices());
         Ok(Notice { charter, institutions, cancelled, rules })
     }
 

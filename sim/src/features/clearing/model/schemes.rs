@@ -126,7 +126,7 @@ impl Chain {
         is_enforced: bool,
     ) -> Result<(), Refused> {
         let scheme =
-            Scheme { asset: asset.clone(), backing, is_enforced, rules: self.current.version };
+            Scheme { asset: asset.clone(), backing, is_enforced, rules: self.version_in_notices() };
         self.announce(&Note::Scheme(scheme.clone()).into())?;
         self.take_scheme(&scheme);
         Ok(())

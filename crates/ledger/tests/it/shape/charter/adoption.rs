@@ -153,3 +153,46 @@ fn the_epochs_alone_do_not_open_a_new_chain_to_the_first_operator() {
     let admitted = world.ledger(NEW).admit_batch(&world.batch(NEW, BANK, &[order]));
     assert_eq!(admitted, Err(AdmissionError::NoRegistry));
 }
+
+#[test]
+fn the_former_operator_thaws_a_chain_that_froze_on_the_charter() {
+    let mut world = World::upgraded(2, Parameters::default());
+    world.upgrade(HF, 9);
+    world.act(HF, Action::Register(RegistryChange::Institution(keys_of(THIRD).entry())));
+    assert_eq!(world.resolve(&CharterChange::Adopt(world.adoption()).into(), &ALL), Committed);
+    world.freeze_as_second_release(HF, ONE);
+    world.upgrade(ONE, 9);
+    world.relay();
+    assert_eq!(world.ledger(ONE).charter(), world.ledger(HF).charter());
+    assert_eq!(world.ledger(TWO).rules_version(), 8);
+}
+
+#[test]
+fn one_member_raises_a_new_chain_but_brings_no_account_under_later_rules() {
+    let raise = |chain| SetRules { chain, version: 9, limits: None };
+    for is_expecting in [false, true] {
+        let mut world = World::chartered();
+        let ann = world.open("ann", ONE, 5);
+        assert_eq!(world.resolve(&AdminAction::ChangeShape(adding(NEW)), &ALL), Committed);
+        world.start(NEW);
+        world.relay();
+        assert_eq!(world.resolve(&slot_to(NEW), &ALL), Committed);
+        assert_eq!(world.act_as(ONE, OTHER, Action::SetRules(raise(ONE))), Unauthorized);
+        if is_expecting {
+            world.carry(HF, NEW).unwrap();
+        }
+        let code = world.act_as(NEW, OTHER, Action::SetRules(raise(NEW)));
+        assert_eq!(code, if is_expecting { Unauthorized } else { Committed });
+        world.relay();
+        assert_eq!(world.ledger(NEW).account(&ann).is_some(), is_expecting);
+        assert_eq!(world.resolve(&AdminAction::SetRules(raise(HF)), &ALL), Committed);
+        for _ in 0..20 {
+            world.advance(1_000);
+            world.settle();
+        }
+        assert!(world.ledger(NEW).account(&ann).is_some());
+        // Of these, the adoption came with version 8.
+        let (all, older) = (world.ledger(HF).acts(0), world.ledger(HF).acts_for(7, 1));
+        assert_eq!(older, all[2..]);
+    }
+}

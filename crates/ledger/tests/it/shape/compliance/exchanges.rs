@@ -331,3 +331,21 @@ fn a_rule_that_fits_neither_the_whole_nor_the_leg_does_not_apply() {
     let quotes = desk.for_customer(desk.yui);
     assert_eq!(desk.pay(&quotes), Committed);
 }
+
+#[test]
+fn a_last_leg_that_froze_its_channel_is_paid_once_after_the_thaw() {
+    let mut desk = Desk::new();
+    let quotes = desk.for_customer(desk.ken);
+    assert_eq!(desk.pay(&quotes), InTransit);
+    let world = &mut desk.it.world;
+    let delivery = world.delivery(ONE, TWO);
+    world.ledgers.get_mut(&TWO).unwrap().decode_like(7);
+    world.deliver(TWO, delivery.clone()).unwrap_err();
+    world.restart(TWO);
+    world.upgrade(TWO, 9);
+    world.deliver(TWO, delivery.clone()).unwrap();
+    world.deliver(TWO, delivery).unwrap();
+    world.relay();
+    world.books();
+    assert_eq!((desk.it.has(desk.ken), desk.gains()), (200, PAID));
+}
