@@ -47,6 +47,9 @@ pub struct Document {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub id: Option<PaymentId>,
+    /// For a payment that this request has cancelled: the temporary refusal, such as `no_headroom`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// Tells what becomes of a payment whose outcome is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
@@ -114,6 +117,7 @@ impl Problem {
             id,
             url,
             first_id,
+            cause: None,
             first_exchange: None,
             other_legs,
             restore,

@@ -92,6 +92,8 @@ pub struct BatchSender {
     takes_terms: bool,
     /// Whether the chain has executed terms that need protocol version 8.
     has_version_8: bool,
+    /// Whether the chain has executed a cancellation.
+    takes_cancellations: bool,
     /// Whether the chain is known to support aliases of idempotency keys.
     takes_key_aliases: bool,
     in_flight: JoinSet<FinishedBatch>,
@@ -107,6 +109,7 @@ struct FinishedBatch {
     is_executed: bool,
     has_terms: bool,
     needs_version_8: bool,
+    cancels: bool,
     took: Duration,
     pause_end: Instant,
 }
@@ -142,6 +145,7 @@ impl BatchQueue {
             gauge,
             takes_terms: false,
             has_version_8: false,
+            takes_cancellations: false,
             takes_key_aliases: false,
             in_flight: JoinSet::new(),
             earlier: EarlierBatches::default(),
@@ -187,6 +191,7 @@ impl BatchSender {
     fn must_go_alone(&self, QueuedPart { part, summary, .. }: &QueuedPart) -> bool {
         // The summary saves a pass over the terms.
         part.must_go_alone(self.takes_terms, self.has_version_8 || !summary.terms.need_version_8)
+            || summary.terms.has_cancellation && !self.takes_cancellations
     }
 
     /// The most transfers that the part has for one other chain.
@@ -252,9 +257,11 @@ impl BatchSender {
             self.last_took = batch.took;
             self.takes_terms |= batch.has_terms;
             self.has_version_8 |= batch.needs_version_8;
+            self.takes_cancellations |= batch.cancels;
         } else {
             // The chain may have been restored from a backup with older rules.
             (self.takes_key_aliases, self.has_version_8) = (false, false);
+            self.takes_cancellations = false;
         }
     }
 
@@ -270,8 +277,8 @@ impl BatchSender {
                 return metric::set(&self.gauge, self.capacity.taken());
             }
         };
-        let (has_terms, needs_version_8) =
-            (!builder.joined.terms.is_empty(), builder.needs_version_8);
+        let (has_terms, needs_version_8, cancels) =
+            (!builder.joined.terms.is_empty(), builder.needs_version_8, builder.cancels);
         let Some((batch, parts)) = builder.sign(self.chain.id(), &self.signer).await else {
             return metric::set(&self.gauge, self.capacity.taken());
         };
@@ -290,7 +297,7 @@ impl BatchSender {
             metric::set(&gauge, capacity.taken());
             let took = begin.elapsed();
             let pause_end = begin + took + pause_after(request_count, took);
-            FinishedBatch { is_executed, has_terms, needs_version_8, took, pause_end }
+            FinishedBatch { is_executed, has_terms, needs_version_8, cancels, took, pause_end }
         });
     }
 

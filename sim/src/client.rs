@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_decisions::sdk::cancel::answers_for_payment;
 use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
 use tributary_types::{Detail, OutcomeCode};
 use tributary_wire::receipts::NotFinal;
@@ -205,7 +206,14 @@ impl Client {
         code: Option<OutcomeCode>,
         context: &mut Context,
     ) {
+        if context.orders.get(order).is_some_and(Order::is_cancellation)
+            && !code.is_some_and(answers_for_payment)
+        {
+            self.open.remove(&order);
+            return context.trace.count("cancel: not accepted");
+        }
         if progress.may_execute {
+            self.workload.give_up(order, context);
             self.open.remove(&order);
             return context.trace.count("bft: order given up");
         }
@@ -246,7 +254,10 @@ impl Client {
                 call.undecided.handle_failure(&[0], &RoundFailure::Unknown("no answer".to_owned()));
             }
         }
-        if !orders.is_empty() {
+        // A chain with older rules refuses a whole batch for one cancellation.
+        let cancels = |it: &OrderNumber| context.orders.get(*it).is_some_and(Order::is_cancellation);
+        let (cancellations, others): (Vec<_>, Vec<_>) = orders.into_iter().partition(cancels);
+        for orders in [others, cancellations].into_iter().filter(|it| !it.is_empty()) {
             self.submit(orders, context);
         }
     }

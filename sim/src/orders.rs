@@ -88,6 +88,11 @@ impl Order {
         self.terms.as_ref().is_some_and(|terms| terms.key.is_some())
     }
 
+    #[must_use]
+    pub fn is_cancellation(&self) -> bool {
+        self.terms.as_ref().is_some_and(|terms| terms.cancellation.is_some())
+    }
+
     /// Whether it has terms that its chain does not admit yet.
     #[must_use]
     pub fn awaits_upgrade(&self, archive: &Archive) -> bool {

@@ -145,6 +145,9 @@ impl Workload {
     }
 
     fn draw_order(&mut self, context: &mut Context) -> Option<Order> {
+        if let Some(order) = self.draw_for_final_answers(context) {
+            return Some(order);
+        }
         if context.scenario.exchanges
             && self.prng.happens(EXCHANGES)
             && let Some(order) = self.draw_exchange(context)

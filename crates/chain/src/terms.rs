@@ -44,6 +44,9 @@ pub struct Terms {
     /// The signatures over [`approval_message`] that a policy demands, from version 8 on. They are
     /// not part of [`Terms::content`].
     pub approval: Option<Box<JointSignature>>,
+    /// Cancels the payment instead of making it, from version 9 on. The value is the number of the
+    /// outcome code for which the sender gave up, or 0. It is not part of [`Terms::content`].
+    pub cancellation: Option<u16>,
 }
 
 /// The terms of one payment of a batch or request.
@@ -227,7 +230,23 @@ impl Terms {
     /// Terms with nothing but a key and a purpose.
     #[must_use]
     pub const fn new(key: Option<CallerKey>, purpose: Purpose) -> Self {
-        Self { key, purpose, document: None, joint_signature: None, fee_max: None, approval: None }
+        Self {
+            key,
+            purpose,
+            document: None,
+            joint_signature: None,
+            fee_max: None,
+            approval: None,
+            cancellation: None,
+        }
+    }
+
+    /// Whether these terms have nothing but a cancellation. They then name a payment without terms.
+    #[inline]
+    #[must_use]
+    pub fn only_cancel(&self) -> bool {
+        self.cancellation.is_some()
+            && *self == Self { cancellation: self.cancellation, ..Self::default() }
     }
 
     /// Whether these terms need protocol version 8. A key's alias does not count, as it can be removed.
@@ -298,6 +317,7 @@ impl Terms {
             + if self.has_key_alias() { u128::BYTES_MIN } else { 0 }
             + if self.document.is_some() { DocumentFingerprint::BYTES_MIN } else { 0 }
             + if self.fee_max.is_some() { Amount::BYTES_MIN } else { 0 }
+            + if self.cancellation.is_some() { u16::BYTES_MIN } else { 0 }
             + (self.joint_signature.iter().chain(&self.approval))
                 .map(|it| JointSignature::BYTES_MIN + it.signatures.len() * KeySignature::BYTES_MIN)
                 .sum::<usize>()

@@ -3,6 +3,7 @@
 //! [`crate::execute::entry`] looks up the key, and calls the module for the payment's purpose.
 //! Exchanges are in [`crate::features::exchange`].
 
+mod cancellations;
 mod holds;
 mod issuer_keys;
 mod keys;
@@ -37,6 +38,7 @@ impl Core {
             && (version.has_compliance || !terms.are_for_policies())
             && (version.has_split_captures || !terms.purpose.is_split_capture())
             && (version.has_exchanges || terms.purpose.exchange().is_none())
+            && (version.has_cancellations || terms.cancellation.is_none())
     }
 
     /// Adds every read of sealed pages that the payments of a batch can need.

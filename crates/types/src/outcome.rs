@@ -191,7 +191,7 @@ outcome_codes! {
     /// The account cannot be closed: it has money or waits for some.
     AccountNotEmpty = 81, "account_not_empty", Refused, rules 1,
         "the account has money or waits for some";
-    /// A registry entry already exists with other properties.
+    /// A registry entry already exists with other properties. For a payment, its sender has cancelled it.
     RegistryConflict = 82, "registry_conflict", Refused, rules 1,
         "it contradicts the registry or an order under way";
     /// A limit of the registry or of a table is reached.

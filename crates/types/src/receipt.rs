@@ -142,6 +142,17 @@ impl Receipt {
         Self { replay: true, ..Self::refused(code, Amount::new(u128::from(first.0))) }
     }
 
+    /// The temporary refusal for which the sender cancelled a payment, by the sender's own statement.
+    /// A replay does not tell it.
+    #[must_use]
+    pub fn cancelled_for(&self) -> Option<OutcomeCode> {
+        if self.code != OutcomeCode::RegistryConflict || self.replay {
+            return None;
+        }
+        let mut refusals = OutcomeCode::ALL.iter().copied().filter(|code| code.is_refused());
+        refusals.find(|code| u128::from(*code as u16) == self.detail.get())
+    }
+
     /// The position of the outcome that a replay repeats; `None` if this is not a replay.
     #[must_use]
     pub fn first(&self) -> Option<Position> {

@@ -20,7 +20,7 @@ use crate::limits::{
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::server::capacity::{self, Place};
-use crate::server::headers::preferred_wait;
+use crate::server::headers::{preferred_wait, prefers_final};
 
 /// The first argument of every route that needs an API key, so no body is read before authentication.
 pub struct Caller {
@@ -28,6 +28,7 @@ pub struct Caller {
     used: Arc<UsedKey>,
     pub session: Option<Arc<Session>>,
     pub wait: Duration,
+    pub wants_final: bool,
     /// The memory reserved for this request, which is released when it is dropped.
     pub room: Place,
 }
@@ -83,7 +84,8 @@ impl Caller {
         let room = capacity::take(&used.capacity.bytes, &api.capacity.bytes, bytes);
         let room =
             room.ok_or_else(|| Code::Overloaded.because("too many requests are under way"))?;
-        Ok(Self { api: Arc::clone(api), used, session, wait: wait(headers), room })
+        let wants_final = prefers_final(headers);
+        Ok(Self { api: Arc::clone(api), used, session, wait: wait(headers), wants_final, room })
     }
 
     /// The API key. For a signed-in team member, it carries the rights of the member's role.

@@ -163,14 +163,17 @@ impl Submission {
             commit = stored.map_err(|it| self.with_url(it))?;
         }
         let (client, deadline) = (caller.client(), caller.deadline());
+        let cancels = caller.wants_final && self.may_cancel();
         // An older router or chain would refuse the whole group for one term that it does not know.
         let terms = self.request.terms();
-        let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8();
+        let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8() && !cancels;
         let arrival = if commit.is_some() { Arrival::InBurst } else { Arrival::Alone };
         let joined = may_join.then(|| api.joiner.submit(&client, self.request.clone(), arrival));
         api.joiner.leave_burst(commit);
         let result = if let Some(joined) = joined {
             joined.await
+        } else if cancels {
+            Box::pin(client.submit_final(&self.request)).await
         } else {
             Box::pin(submit(&client, &self.request, deadline, FLOAT_WAIT_MAX, WAIT_MIN)).await
         };
@@ -209,10 +212,12 @@ impl Submission {
             caller.api.joiner.leave_burst(commit);
         }
         let (client, deadline) = (caller.client(), caller.deadline());
+        let mut results = client.submit_with_causes(all).await;
+        if caller.wants_final && all.iter().all(Self::may_cancel) {
+            Box::pin(client.make_final(all, &mut results)).await;
+        }
         let mut open = Vec::new();
-        for (index, (submission, result)) in
-            all.iter().zip(client.submit_with_causes(all).await).enumerate()
-        {
+        for (index, (submission, result)) in all.iter().zip(results).enumerate() {
             if are_bare && paid_now(&result).is_some() {
                 continue;
             }
@@ -235,6 +240,15 @@ impl Submission {
             && self.texts.is_none()
             && self.untyped.is_none()
             && !self.has_fee_max()
+    }
+
+    /// A cancellation uses up the id and the key, so the caller must be able to choose new ones.
+    fn may_cancel(&self) -> bool {
+        let is_chosen = match self.request.terms().key {
+            Some(_) => self.identity.key.is_some(),
+            None => self.identity.id.is_some(),
+        };
+        is_chosen && !matches!(self.purpose(), Purpose::Void(_))
     }
 
     const fn has_fee_max(&self) -> bool {

@@ -106,6 +106,7 @@ pub struct Headers {
     #[param(rename = "Idempotency-Key", min_length = 1, max_length = 255, nullable = false)]
     key: Option<String>,
     /// `wait=SECONDS`: how long to wait for the cluster, from 1 to 60. The default is 10.
+    /// `final`: cancel the payment after a temporary refusal, and answer 402. That uses up the key.
     #[param(rename = "Prefer", nullable = false)]
     prefer: Option<String>,
 }

@@ -7,17 +7,27 @@ use axum::http::{HeaderMap, HeaderName, header};
 /// The preference `wait` of RFC 7240. Only the first counts, and a wrong one is ignored.
 #[must_use]
 pub fn preferred_wait(request: &HeaderMap) -> Option<Duration> {
+    match preference(request, b"wait")? {
+        [b'"', quoted @ .., b'"'] => seconds(&unescaped(quoted)?),
+        value => seconds(value),
+    }
+}
+
+/// Whether a payment should be cancelled after a temporary refusal. The preference takes no value.
+#[must_use]
+pub fn prefers_final(request: &HeaderMap) -> bool {
+    preference(request, b"final").is_some_and(<[u8]>::is_empty)
+}
+
+/// The value of the first preference with this name.
+fn preference<'a>(request: &'a HeaderMap, name: &[u8]) -> Option<&'a [u8]> {
     let lines = request.get_all("prefer").into_iter();
     let mut preferences = lines.flat_map(|line| split_outside_quotes(line.as_bytes(), b','));
-    let value = preferences.find_map(|preference| {
+    preferences.find_map(|preference| {
         let without_parameters = split_outside_quotes(preference, b';').next()?;
         let mut parts = without_parameters.splitn(2, |byte| *byte == b'=').map(<[u8]>::trim_ascii);
-        parts.next()?.eq_ignore_ascii_case(b"wait").then(|| parts.next().unwrap_or_default())
-    })?;
-    match value {
-        [b'"', quoted @ .., b'"'] => seconds(&unescaped(quoted)?),
-        _ => seconds(value),
-    }
+        parts.next()?.eq_ignore_ascii_case(name).then(|| parts.next().unwrap_or_default())
+    })
 }
 
 /// `Retry-After` of RFC 9110. A date counts from the reply's `Date`, because the clocks can differ.

@@ -32,10 +32,12 @@ async def repeat(attempts: t.Attempts, attempt: Callable[[], Awaitable[T]]) -> T
 
 
 class AsyncCalls:
-    def __init__(self, url: str, api_key: str, *, deadline_seconds: float = 60) -> None:
+    def __init__(
+        self, url: str, api_key: str, *, deadline_seconds: float = 60, final: bool = False
+    ) -> None:
         """The tasks of one event loop can share a client. A cancelled call may still pay."""
         self._url, self._api_key = t.checked_url(url), api_key.strip()
-        self._seconds = deadline_seconds
+        self._seconds, self._final = deadline_seconds, final
         self._session: aiohttp.ClientSession | None = None
 
     async def __aenter__(self) -> Self:
@@ -119,6 +121,7 @@ class AsyncCalls:
             connector = aiohttp.TCPConnector(limit=CONNECTIONS_MAX)
             self._session = aiohttp.ClientSession(connector=connector, read_bufsize=LINE_BYTES_MAX)
         method, path = request.split(" ", 1)
+        attempts.headers |= {"Prefer": "final"} if self._final else {}
         silence = t.SILENCE_SECONDS_MAX if "Accept" in attempts.headers else attempts.timeout()
         try:
             async with asyncio.timeout(attempts.timeout()):

@@ -24,10 +24,12 @@ def repeat(attempts: t.Attempts, attempt: Callable[[], T]) -> T:
 
 
 class Calls:
-    def __init__(self, url: str, api_key: str, *, deadline_seconds: float = 60) -> None:
+    def __init__(
+        self, url: str, api_key: str, *, deadline_seconds: float = 60, final: bool = False
+    ) -> None:
         """Threads can share a client."""
         self._url, self._api_key = urlsplit(t.checked_url(url)), api_key.strip()
-        self._seconds = deadline_seconds
+        self._seconds, self._final = deadline_seconds, final
 
     def _send(
         self,
@@ -89,6 +91,7 @@ class Calls:
     ) -> Iterator[HTTPResponse]:
         """One attempt. It gives only a reply with status 2xx."""
         method, path = request.split(" ", 1)
+        attempts.headers |= {"Prefer": "final"} if self._final else {}
         headers = {name: it.encode() for name, it in attempts.headers.items()}
         connect = HTTPConnection if self._url.scheme == "http" else HTTPSConnection
         with closing(connect(self._url.netloc, timeout=attempts.timeout())) as connection:

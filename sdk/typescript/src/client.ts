@@ -16,9 +16,9 @@ const RECONNECT_MS = 1_000;
 export class Client {
   readonly #call: (signal?: AbortSignal) => Call;
 
-  constructor(url: string, apiKey: string, { deadlineMs = 60_000 } = {}) {
+  constructor(url: string, apiKey: string, { deadlineMs = 60_000, final = false } = {}) {
     if (!/^https?:\/\//.test(url)) throw new TypeError("the URL must begin with https:// or http://");
-    this.#call = (signal) => new Call(url.replace(/\/$/, ""), apiKey, deadlineMs, signal);
+    this.#call = (signal) => new Call(url.replace(/\/$/, ""), apiKey, deadlineMs, signal, final);
   }
 
   async pay(key: string, payment: m.NewPayment): Promise<m.Payment> {

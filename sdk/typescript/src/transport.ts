@@ -86,6 +86,7 @@ export class Call {
     private readonly apiKey: string,
     deadlineMs: number,
     private readonly signal?: AbortSignal,
+    private readonly wantsFinal = false,
   ) {
     this.#deadline = performance.now() + deadlineMs;
   }
@@ -126,6 +127,7 @@ export class Call {
     const { method, path } = request;
     const body = request.body === undefined ? undefined : encode(request.body);
     const headers = new Headers({ authorization: `Bearer ${this.apiKey}`, "content-type": "application/json" });
+    if (this.wantsFinal) headers.set("prefer", "final");
     for (const [name, value] of Object.entries(request.headers ?? {})) {
       // `fetch` sends each character as one byte, and the gateway reads UTF-8.
       headers.set(name, Buffer.from(value).toString("latin1"));

@@ -45,6 +45,8 @@ pub struct Concluded {
     concluded: BTreeMap<OrderNumber, Conclusion>,
     /// The submission that got each content decided.
     deciders: BTreeMap<Hash, Asker>,
+    /// Payments whose cancellation a chain has stored.
+    cancelled: BTreeSet<Hash>,
     /// Contents that a block refused as expired when their time was over.
     expired: BTreeSet<Hash>,
     /// Slots, each with a chain that has handed them over.
@@ -110,6 +112,7 @@ impl Concluded {
             times: BTreeMap::new(),
             concluded: BTreeMap::new(),
             deciders: BTreeMap::new(),
+            cancelled: BTreeSet::new(),
             expired: BTreeSet::new(),
             former_owners: Vec::new(),
             under_older_rules: Vec::new(),
@@ -135,6 +138,9 @@ impl Concluded {
                 let asker = origin.institution.map(|it| (it, origin.owner_signature.copied()));
                 self.deciders.extend(asker.map(|asker| (hash, asker)));
                 self.decided.entry(hash).or_default().insert(header.chain, code);
+                if code == OutcomeCode::RegistryConflict && origin.terms.is_some() {
+                    self.cancelled.insert(hash);
+                }
                 if code.is_pending() {
                     self.pending.insert(content(subject, None), hash);
                 }
@@ -183,6 +189,10 @@ impl Concluded {
 
     /// The run is over. Fails if a front-end got a wrong final answer.
     pub fn finish(&self) -> Result<(), String> {
+        let mut cancelled = self.cancelled.iter().filter_map(|it| self.decided.get(it));
+        if let Some(decided) = cancelled.find(|it| it.values().copied().any(moves)) {
+            return Err(format!("a cancelled payment has executed: {decided:?}"));
+        }
         self.concluded.iter().try_for_each(|(number, conclusion)| {
             self.examine(conclusion).map_err(|text| format!("order {number}: {text}"))
         })
@@ -274,6 +284,7 @@ fn id_of(subject: Subject<'_>) -> Option<PaymentId> {
 }
 
 fn content(subject: Subject<'_>, terms: Option<&Terms>) -> Hash {
+    let terms = terms.filter(|it| !it.only_cancel());
     Domain::Content.hash(&match subject {
         Subject::Payment(record) => (*record, terms.map(|it| it.content(record))).to_bytes(),
         Subject::Operation(operation) => operation.to_bytes(),

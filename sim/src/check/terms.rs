@@ -13,11 +13,12 @@ use tributary_chain::{Body, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger, Parameters};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, InstitutionId, PaymentId, Receipt, SlotRange, TimeMs};
+use tributary_types::{AccountId, InstitutionId, OutcomeCode, PaymentId, Receipt, SlotRange, TimeMs};
 
 use super::Violation;
 use super::outcomes::with_terms;
 use crate::model::Authority;
+use crate::model::ids::is_kept;
 use crate::runtime::tally::Tally;
 
 #[derive(Debug)]
@@ -79,6 +80,11 @@ impl TermsChecks {
         });
         let payments: Vec<_> = payments.collect();
         self.keys.has_final_answers = self.rules.has_final_answers();
+        self.keys.has_final_aliases = self.rules.has_cancellations();
+        for outcome in &payments {
+            check_cancellation(outcome, self.rules.has_cancellations(), tally)
+                .map_err(Violation::at("keys", header))?;
+        }
         self.rules
             .executed(header, body, outcomes, authority, tally)
             .map_err(Violation::at("rules", header))?;
@@ -113,4 +119,25 @@ impl TermsChecks {
     pub fn next_end_of_hold(&self) -> Option<TimeMs> {
         self.holds.next_end()
     }
+}
+
+/// A cancellation executes nothing. Under older rules, where only a lying proposer includes one, it has no outcome.
+fn check_cancellation(
+    outcome: &Outcome<'_>,
+    is_supported: bool,
+    tally: &mut Tally,
+) -> Result<(), String> {
+    let Receipt { code, replay, .. } = *outcome.receipt;
+    let cancels = outcome.terms.is_some_and(|it| it.cancellation.is_some());
+    match (cancels, replay, code == OutcomeCode::RegistryConflict) {
+        (true, ..) if !is_supported && is_kept(code) || !replay && !code.is_refused() => {
+            return Err(format!("a cancellation gets {outcome:?}"));
+        }
+        (false, false, true) => return Err(format!("nobody has cancelled {outcome:?}")),
+        (true, false, true) => tally.count("cancel: stored"),
+        (true, true, false) => tally.count("cancel: too late"),
+        (false, true, true) => tally.count("cancel: stops a copy"),
+        _ => {}
+    }
+    Ok(())
 }

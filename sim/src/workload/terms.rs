@@ -1,5 +1,6 @@
 //! Orders with terms: keys, refunds of payments, holds, captures, voids and splits.
 
+mod cancellations;
 mod mistakes;
 mod sealing;
 

@@ -52,3 +52,9 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
         reach(&never, first + outcome.seeds..first + bounds.seeds_max, |_| given.clone());
     }
 }
+
+#[test]
+fn cancellations_race_their_payments() {
+    let lines = ["cancel: stored", "cancel: too late", "cancel: stops a copy"];
+    reach(&lines, 1..20, |_| Overrides { last_rules: Some(9), ..Overrides::default() });
+}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tributary_client::{Hash, SigningKey};
 
 use super::webhooks::{LOOPBACK, Receiver};
@@ -49,6 +49,7 @@ fn a_shop_works_under_bft_and_a_refusal_that_can_pass_is_unknown() {
     api.pay("5", &request)
         .is(503, &json!({"outcome": "unknown"}))
         .blames("owner_signature", "owner_signature_missing");
+    a_cancellation_is_final(&cluster, &api, &request);
     let dry = api.post("/v1/dry-runs", "5", &request).is(200, &any);
     let signature = owner.sign(&dry.field("signing_hash").parse::<Hash>().unwrap());
     let signed = with(request, &json!({"id": dry.field("id"), "owner_signature": signature}));
@@ -67,4 +68,16 @@ fn a_shop_works_under_bft_and_a_refusal_that_can_pass_is_unknown() {
     );
     api.get(&format!("/v1/payments/{foreign}")).is(200, &json!({"is_foreign": true}));
     api.get(&format!("/v1/payments/{foreign}?payer=ann")).has_problem(404, "not_seen");
+}
+
+/// `unsigned` lacks the signature of Bob's owner.
+fn a_cancellation_is_final(cluster: &Cluster, api: &Api, unsigned: &Value) {
+    let headers = [("idempotency-key", "6"), ("prefer", "wait=30, final")];
+    api.send("POST", "/v1/payments", &headers, &unsigned.to_string())
+        .is(402, &json!({"outcome": "refused", "cause": "owner_signature_missing"}));
+    api.pay("6", unsigned).has_problem(402, "registry_conflict");
+    // Without a key, the node compares each replay with its original.
+    let line = format!("pay bob shop 0.30 --id {}", tributary_client::new_payment_id());
+    cluster.says(&format!("{line} --final"), 1, &["registry_conflict"]);
+    cluster.says(&line, 1, &["registry_conflict"]);
 }

@@ -153,6 +153,9 @@ impl Report {
             (_, Detail::Fee(sum)) => {
                 Some(format!("To agree to it, give: --fee-max {}", decimal(sum)))
             }
+            (OutcomeCode::RegistryConflict, _) => {
+                Some("To try again, use a new key, id or attempt.".to_owned())
+            }
             (OutcomeCode::ApprovalMissing, _) => Some(APPROVAL_ADVICE.to_owned()),
             _ => None,
         });

@@ -49,6 +49,9 @@ pub struct SubmitOptions {
     /// Exit with 3 instead of 0 if a refund or transfer is still pending.
     #[arg(long)]
     pub require_final: bool,
+    /// Cancel the payment after a temporary refusal, so that it never executes. That uses up its id and key.
+    #[arg(long = "final")]
+    pub wants_final: bool,
     #[command(flatten)]
     pub signatures: SignatureOptions,
     /// The most that the payer pays in the fees of policies. An account with keys pays none without it.
@@ -144,6 +147,11 @@ impl<'a> Submission<'a> {
 }
 
 impl SubmitOptions {
+    /// A key that the command has derived must stay free, because no other could take its place.
+    pub fn may_cancel(&self, request: &Request) -> bool {
+        self.key.is_some() || request.terms().key.is_none()
+    }
+
     pub fn apply(&self, request: Request, id: Option<PaymentId>) -> Request {
         let first = *request.payment();
         let id = id.unwrap_or(first.id);

@@ -4,16 +4,16 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tributary_client::{Client, DocumentFingerprint, Done, PayError, Request, new_payment_id};
 use tributary_reports::actions::submit;
 use tributary_service::with_causes;
 
 use super::report::Report;
-use super::submission::{Prepared, Submission};
+use super::submission::{Prepared, Submission, SubmitOptions};
 use crate::connect::connect_within;
-use crate::exit::is_unanswered;
+use crate::exit::{WrongUsage, is_unanswered, tell};
 use crate::payments::texts::{self, NotStored};
 use crate::signals::stop_signal;
 
@@ -63,7 +63,7 @@ impl Submission<'_> {
                 let client = client.with_deadline(deadline - Instant::now());
                 let (reading, mut names) = (prepared.read_names(&client, self.root), None);
                 let result = tokio::select! {
-                    result = send(&client, &prepared.request, deadline) => result,
+                    result = send(&client, &prepared.request, self.options, deadline) => result,
                     () = &mut stopped => {
                         return Ok(Report::unknown(&client, &prepared, "interrupted".to_owned()).finish(&self));
                     }
@@ -100,6 +100,9 @@ impl Submission<'_> {
         mut request: Request,
         document: Option<DocumentFingerprint>,
     ) -> Result<Request> {
+        if self.options.wants_final && !self.options.may_cancel(&request) {
+            bail!(WrongUsage("with --final, this payment needs --idempotency-key".to_owned()));
+        }
         if let Some(document) = document {
             request = request.with_document(document);
         }
@@ -120,8 +123,14 @@ impl Submission<'_> {
     }
 }
 
-async fn send(client: &Client, request: &Request, deadline: Instant) -> Result<Done, PayError> {
+async fn send(client: &Client, request: &Request, options: &SubmitOptions, deadline: Instant) -> Result<Done, PayError> {
+    if options.wants_final {
+        return Box::pin(client.send_final(request)).await;
+    }
     let float_wait = FLOAT_WAIT.min(client.deadline() / 2);
     let result = Box::pin(submit(client, request, deadline, float_wait, Duration::ZERO)).await;
+    if options.may_cancel(request) && result.as_ref().is_err_and(|it| it.code().is_some()) {
+        tell("The refusal is temporary. A retry with --final either pays or cancels the payment.");
+    }
     Box::pin(client.conclude(request, result.map_err(|it| it.error), deadline)).await
 }

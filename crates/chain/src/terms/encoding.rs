@@ -14,13 +14,17 @@ const WITH_DOCUMENT: u8 = 4;
 const WITH_JOINT_SIGNATURE: u8 = 8;
 const WITH_FEE_MAX: u8 = 16;
 const WITH_APPROVAL: u8 = 32;
+const WITH_CANCELLATION: u8 = 64;
+const FLAGS: u8 =
+    WITH_DOCUMENT | WITH_JOINT_SIGNATURE | WITH_FEE_MAX | WITH_APPROVAL | WITH_CANCELLATION;
 
 impl Encode for Terms {
     fn encode(&self, out: &mut Vec<u8>) {
         let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 }
             | if self.joint_signature.is_some() { WITH_JOINT_SIGNATURE } else { 0 }
             | if self.fee_max.is_some() { WITH_FEE_MAX } else { 0 }
-            | if self.approval.is_some() { WITH_APPROVAL } else { 0 };
+            | if self.approval.is_some() { WITH_APPROVAL } else { 0 }
+            | if self.cancellation.is_some() { WITH_CANCELLATION } else { 0 };
         match self.key {
             None => out.push(NO_KEY | flags),
             Some(key @ CallerKey { alias: None, .. }) => (KEY | flags, key).encode(out),
@@ -33,6 +37,7 @@ impl Encode for Terms {
         self.joint_signature.as_ref().inspect(|joint| joint.encode(out));
         self.fee_max.inspect(|most| most.encode(out));
         self.approval.as_ref().inspect(|approval| approval.encode(out));
+        self.cancellation.inspect(|cause| cause.encode(out));
     }
 }
 
@@ -42,7 +47,7 @@ impl Decode for Terms {
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let form = u8::decode(reader)?;
         let key =
-            match form & !(WITH_DOCUMENT | WITH_JOINT_SIGNATURE | WITH_FEE_MAX | WITH_APPROVAL) {
+            match form & !FLAGS {
                 NO_KEY => None,
                 KEY => Some(CallerKey::decode(reader)?),
                 KEY_AND_ALIAS => {
@@ -57,7 +62,9 @@ impl Decode for Terms {
             (form & WITH_JOINT_SIGNATURE != 0).then(|| Decode::decode(reader)).transpose()?;
         let fee_max = (form & WITH_FEE_MAX != 0).then(|| Decode::decode(reader)).transpose()?;
         let approval = (form & WITH_APPROVAL != 0).then(|| Decode::decode(reader)).transpose()?;
-        Ok(Self { key, purpose, document, joint_signature, fee_max, approval })
+        let cancellation =
+            (form & WITH_CANCELLATION != 0).then(|| Decode::decode(reader)).transpose()?;
+        Ok(Self { key, purpose, document, joint_signature, fee_max, approval, cancellation })
     }
 }
 

@@ -109,6 +109,7 @@ fn encode_entry(payment: u32, terms: &Terms, out: &mut Vec<u8>) {
         joint_signature: None,
         fee_max: None,
         approval: None,
+        cancellation: None,
     } = terms
     else {
         return terms.encode(out);

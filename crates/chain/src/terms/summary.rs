@@ -10,6 +10,7 @@ pub struct TermsSummary {
     pub further_legs: usize,
     /// As [`super::need_version_8`].
     pub need_version_8: bool,
+    pub has_cancellation: bool,
     /// As [`super::is_in_order`].
     pub is_in_order: bool,
 }
@@ -23,6 +24,7 @@ impl TermsSummary {
             summary.bytes_max += terms.bytes_max();
             summary.further_legs += terms.further_legs();
             summary.need_version_8 |= terms.need_version_8();
+            summary.has_cancellation |= terms.cancellation.is_some();
             summary.is_in_order &= last < Some(*payment) && (*payment as usize) < payments;
             last = Some(*payment);
         }
@@ -41,16 +43,16 @@ mod tests {
     fn one_pass_finds_the_same_as_separate_ones() {
         let entry = |payment| {
             let key = CallerKey { hash: 7, keep_ms: 8, alias: (payment == 2).then_some(9) };
-            PaymentTerms {
-                payment,
-                terms: Terms::new((payment != 1).then_some(key), Purpose::Plain),
-            }
+            let terms = Terms::new((payment != 1).then_some(key), Purpose::Plain);
+            let cancellation = (payment == 3).then_some(0);
+            PaymentTerms { payment, terms: Terms { cancellation, ..terms } }
         };
         for indexes in [[0, 1, 2], [0, 0, 2], [1, 0, 2], [0, 2, 1], [0, 1, 3]] {
             let (list, mut bytes) = (indexes.map(entry), Vec::new());
             let summary = TermsSummary::of(&list, 3);
             assert_eq!(summary.is_in_order, terms::is_in_order(&list, 3));
             assert_eq!(summary.bytes_max, terms::bytes_max(&list));
+            assert_eq!(summary.has_cancellation, indexes.contains(&3));
             for entry in &list {
                 assert_eq!(entry.to_bytes()[4..], entry.terms.to_bytes()[..]);
                 entry.encode(&mut bytes);

@@ -184,15 +184,16 @@ fn terms() -> BoxedStrategy<Terms> {
             Box::new(JointSignature { expires: TimeMs::new(expires), signatures })
         });
     let joint = prop::option::of(joint.boxed());
-    let for_policies = (prop::option::of(amount()), joint.clone());
-    (prop::option::of(key), purpose, prop::option::of(document()), joint, for_policies)
-        .prop_map(|(key, purpose, document, joint_signature, (fee_max, approval))| Terms {
+    let rest = (prop::option::of(amount()), joint.clone(), any::<Option<u16>>());
+    (prop::option::of(key), purpose, prop::option::of(document()), joint, rest)
+        .prop_map(|(key, purpose, document, joint_signature, (fee_max, approval, cancellation))| Terms {
             key,
             purpose,
             document,
             joint_signature,
             fee_max,
             approval,
+            cancellation,
         })
         .boxed()
 }

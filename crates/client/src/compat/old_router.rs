@@ -24,8 +24,7 @@ impl Client {
         deadline: Instant,
     ) -> Option<Attempt> {
         let mut request = decode(request).ok()?;
-        if needs_version_8(&request) {
-            let reason = "the router knows no documents, signers, charter or clearing: upgrade the programs first";
+        if let Some(reason) = reason_to_upgrade(&request) {
             return Some(Attempt::Reply(RouterReply::Error(RouterError::Refused(
                 reason.to_owned(),
             ))));
@@ -81,6 +80,17 @@ pub(crate) fn probe() -> Bytes {
     let (payments, owner_signatures) = (Canonical(Vec::new()), Canonical(Vec::new()));
     let terms = Canonical(vec![terms]);
     encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
+}
+
+fn reason_to_upgrade(request: &RouterRequest) -> Option<&'static str> {
+    if let RouterRequest::PayWithTerms { terms, .. } = request
+        && terms.0.iter().any(|it| it.terms.cancellation.is_some())
+    {
+        return Some("the router cannot cancel a payment: upgrade it");
+    }
+    needs_version_8(request).then_some(
+        "the router knows no documents, signers, charter or clearing: upgrade the programs first",
+    )
 }
 
 fn needs_version_8(request: &RouterRequest) -> bool {

@@ -63,6 +63,10 @@ impl Client {
                 "it was not tried, because an earlier payment of the same account lacks headroom"
                     .to_owned()
             }
+            _ if receipt.code == OutcomeCode::RegistryConflict => match receipt.cancelled_for() {
+                Some(cause) => format!("it was cancelled: {} ({cause})", cause.reason()),
+                None => "it was cancelled by its sender".to_owned(),
+            },
             _ if receipt.code == OutcomeCode::NoHeadroom => {
                 without_headroom(payment, money(payment.amount))
             }

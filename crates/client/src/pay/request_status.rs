@@ -56,9 +56,12 @@ impl Client {
                 let home = client.chain_of(routing_account(payment.debit, payment.credit));
                 let can_execute =
                     answer.time <= until && (request.terms().key.is_some() || answer.chain != home);
-                let own = answer
-                    .found
-                    .filter(|it| !(can_execute && is_refused_unchecked(it.receipt.code)));
+                // A cancellation's terms are unchecked, so only the key shows that it was the caller's.
+                let may_be_foreign = |code| {
+                    is_refused_unchecked(code)
+                        || code == OutcomeCode::RegistryConflict && request.terms().key.is_some()
+                };
+                let own = answer.found.filter(|it| !(can_execute && may_be_foreign(it.receipt.code)));
                 let mut candidates = vec![(payment.id, answer.chain, own)];
                 if let Some(key) = request.terms().key
                     && let Some(kept) = client.kept_key(Key(key), sent.debit, sent.credit).await?

@@ -140,6 +140,22 @@ async fn a_refusal_that_is_not_final_ends_the_call_at_once_as_unknown() {
 }
 
 #[tokio::test]
+async fn only_an_answer_for_the_payment_replaces_its_temporary_refusal() {
+    use OutcomeCode::{ApprovalMissing, Committed, KeyReused, RegistryConflict, TooManyKeys};
+    for code in [RegistryConflict, Committed, KeyReused, TooManyKeys] {
+        let second = committed().map(|it| Outcome { receipt: receipt(code), ..it });
+        let (setup, mut told) = (Setup::new(), vec![second, not_final(ApprovalMissing)]);
+        let (listener, router) =
+            setup.router(move |_| Some(RouterReply::Outcomes(vec![told.pop()?])));
+        let result = setup.client(&[&listener]).await.submit_final(&draft(0).into()).await;
+        let expected = if code == TooManyKeys { Err(Some(ApprovalMissing)) } else { Ok(code) };
+        assert_eq!(result.map(|it| it.receipt.code).map_err(|it| it.code()), expected);
+        assert!(matches!(&router.asked()[..], [_, RouterRequest::PayWithTerms { terms, .. }]
+            if terms.0[0].terms.only_cancel()));
+    }
+}
+
+#[tokio::test]
 async fn headroom_and_a_late_clock_are_still_waited_for() {
     let mut told =
         vec![committed(), not_final(OutcomeCode::FromFuture), not_final(OutcomeCode::NoHeadroom)];

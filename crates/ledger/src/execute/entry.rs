@@ -7,8 +7,9 @@
 //!
 //! The key comes first, so that a retry is answered even after its id has expired. An id that
 //! outlives the key which answers it is retired, so that the same request cannot pay afterwards.
+//! A cancellation takes the same path, with a refusal in place of the purpose.
 
-use tributary_chain::terms::Purpose;
+use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 
@@ -34,25 +35,19 @@ impl Ledger {
     }
 
     /// Answers a known idempotency key with its first outcome, or else executes the payment.
+    /// `plain` is the fingerprint that the payment would have without terms.
     #[inline(never)]
     pub(super) fn run_payment_with_terms(
         &mut self,
         block: &mut Block,
         context: &PaymentContext<'_>,
         &PreparedTerms { terms, tags, content, is_proved }: &PreparedTerms<'_>,
+        plain: &Fingerprint,
     ) -> Result<Receipt, Refusal> {
         ensure(self.core.supports_terms(terms), OutcomeCode::Malformed)?;
-        let (payment, fingerprint) = (context.payment, Fingerprint::of_blake3(*content));
-        let (debit, credit) = terms.parties(payment);
-        let item = Item {
-            has_new_key: terms.key.is_some(),
-            further_legs: terms.further_legs(),
-            ..Item::payment(
-                &Payment { debit, credit, ..*payment },
-                fingerprint,
-                context.institution,
-            )
-        };
+        let fingerprint =
+            if terms.only_cancel() { *plain } else { Fingerprint::of_blake3(*content) };
+        let (payment, item) = (context.payment, item_with_terms(context, terms, fingerprint));
         let mut key = None;
         if let Some(given) = terms.key {
             // Keys migrate with their slot. Once any slot has moved, check that this one is here.
@@ -65,7 +60,7 @@ impl Ledger {
             let own = key.insert(self.core.key_to_keep(tag, given, *content, context, block));
             let first = self.core.first_use(own, (tag, alias), terms, context, block.time);
             if let Some((first, content)) = first {
-                self.core.retire_id_if_it_outlives_key(first.until, &item, block)?;
+                self.core.retire_answered_id(&first, own, &item, block)?;
                 return first.answer_to(content);
             }
         }
@@ -75,7 +70,7 @@ impl Ledger {
             }
             let kept_until = key.map(|key| key.until);
             let mut context = PaymentContext { terms: Some(&(terms, kept_until)), ..*context };
-            if let Some(joint) = &terms.joint_signature {
+            if let (Some(joint), None) = (&terms.joint_signature, terms.cancellation) {
                 context.is_signed_jointly = this.core.check_joint_signature(
                     &context,
                     (terms, joint),
@@ -83,7 +78,10 @@ impl Ledger {
                     block.time,
                 )?;
             }
-            let result = this.run_purpose(block, &context, &terms.purpose, fingerprint, is_proved);
+            let result = match terms.cancellation {
+                None => this.run_purpose(block, &context, &terms.purpose, fingerprint, is_proved),
+                Some(cause) => this.cancel_payment(&context, terms, cause, key),
+            };
             let receipt = result.unwrap_or_else(Receipt::from);
             // A malformed payment is refused before its slot is checked. Its key would hide the true
             // one once that slot moves here. Protocol versions before 8 (no sealed pages) store it anyway.
@@ -197,5 +195,16 @@ impl Ledger {
             }
             _ => Err(OutcomeCode::WrongChain.into()),
         }
+    }
+}
+
+#[inline(always)]
+fn item_with_terms(context: &PaymentContext<'_>, terms: &Terms, content: Fingerprint) -> Item {
+    let payment = context.payment;
+    let (debit, credit) = terms.parties(payment);
+    Item {
+        has_new_key: terms.key.is_some(),
+        further_legs: terms.further_legs(),
+        ..Item::payment(&Payment { debit, credit, ..*payment }, content, context.institution)
     }
 }

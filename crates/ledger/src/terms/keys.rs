@@ -270,22 +270,26 @@ impl Core {
         Some((first, terms.content_under(Some(alias), context.record).short()))
     }
 
-    /// Uses up the id of a payment that a key answers, if the id is still valid when the key ends at
-    /// `until`. A validator could otherwise keep the signed batch, and let it pay then.
+    /// Uses up the id of a payment that a key answers, if the id is still valid when the key ends.
+    /// A validator could otherwise keep the signed batch, and let it pay then. The id is also used up if only
+    /// the alias has found `first`, because a copy for an older receiver may lack the alias.
     ///
     /// A chain that gets the slot later asks this one about the id, as about every id of the window.
     ///
     /// # Errors
     /// `from_future`. The window cannot keep such an id, so the key's answer would not be final.
     #[inline(never)]
-    pub(crate) fn retire_id_if_it_outlives_key(
+    pub(crate) fn retire_answered_id(
         &mut self,
-        until: TimeMs,
+        first: &KeptKey,
+        own: &KeptKey,
         item: &Item,
         block: &Block,
     ) -> Result<(), Refusal> {
         let valid_through = item.id.time().plus_ms(self.rules.parameters.id_window_back_ms);
-        if !self.rules.version.retires_answered_ids || valid_through < until {
+        let outlives_key = self.rules.version.retires_answered_ids && valid_through >= first.until;
+        let is_by_alias = self.rules.version.retires_aliased_ids && first.tag != own.tag;
+        if !outlives_key && !is_by_alias {
             return Ok(());
         }
         match self.window.look_up(item.id, item.content, block.time) {

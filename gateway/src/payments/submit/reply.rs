@@ -111,7 +111,10 @@ impl Submission {
         if let Err(failure) = &result
             && let Some(cause) = &failure.passing_cause
         {
-            let problem = self.with_url(not_final(cause));
+            let mut problem = self.with_url(not_final(cause));
+            if caller.wants_final {
+                problem = problem.and("no cancellation was confirmed");
+            }
             let problem = match failure.code() {
                 Some(
                     OutcomeCode::QuoteExpired
@@ -197,7 +200,7 @@ impl Submission {
             (tributary_client::Payment { id, ..*self.payment() }, outcome.receipt.code);
         let can_cross =
             payment.kind == PaymentKind::Transfer || self.purpose().exchange().is_some();
-        if !can_cross || !code.is_refused() || code == OutcomeCode::InsufficientFunds {
+        if !can_cross || !code.is_refused() || matches!(code, OutcomeCode::InsufficientFunds | OutcomeCode::RegistryConflict) {
             return problem;
         }
         let PaidFees { fees, is_missing } = caller.fees_of(&payment, Some(outcome.chain)).await;
@@ -249,6 +252,7 @@ impl Submission {
         }
         let mut problem = Problem::new(code, reason);
         (problem.0.id, problem.0.first_id) = (id, first_id);
+        problem.0.cause = outcome.receipt.cancelled_for().map(|it| it.as_str().to_owned());
         self.with_field(problem, code)
     }
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tributary_chain::terms::CallerKey;
 use tributary_routing::routing_account;
 use tributary_types::{
     AccountId, Hash, InstitutionId, OutcomeCode, PaymentId, PaymentRecord, SlotRange, TimeMs,
@@ -20,6 +21,7 @@ type Scope = (Option<InstitutionId>, AccountId, AccountId, u128);
 pub struct Keys {
     window_back_ms: u64,
     pub(super) has_final_answers: bool,
+    pub(super) has_final_aliases: bool,
     /// A key has several if a move leaves open which one the chain has.
     uses: BTreeMap<Scope, Vec<FirstUse>>,
     /// The payments that have got a final answer from a key.
@@ -52,7 +54,13 @@ impl Keys {
         for late in outcomes.iter().filter(|outcome| outcome.is_late()) {
             self.late.insert((late.payment.id, late.payment.debit), late.receipt.code);
         }
-        outcomes.iter().try_for_each(|outcome| self.answered(time, outcome, strays, tally))
+        // Older rules refuse a cancellation before they look at its key.
+        let is_unknown = |it: &Outcome<'_>| {
+            it.receipt.code == OutcomeCode::Malformed
+                && it.terms.is_some_and(|terms| terms.cancellation.is_some())
+        };
+        let mut known = outcomes.iter().filter(|it| !is_unknown(it));
+        known.try_for_each(|outcome| self.answered(time, outcome, strays, tally))
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, time: TimeMs, to: &mut Self, tally: &mut Tally) {
@@ -74,6 +82,16 @@ impl Keys {
         }
     }
 
+    fn retires(&self, id: PaymentId, first: &FirstUse, is_by_alias: bool) -> bool {
+        self.has_final_answers && first.until <= id.time().plus_ms(self.window_back_ms)
+            || self.has_final_aliases && is_by_alias
+    }
+
+    /// A cancellation is the first use of the alias too.
+    fn used_hashes(key: CallerKey, code: OutcomeCode) -> impl Iterator<Item = u128> {
+        key.hashes().take(if code == OutcomeCode::RegistryConflict { 2 } else { 1 })
+    }
+
     fn answered(
         &mut self,
         time: TimeMs,
@@ -83,8 +101,7 @@ impl Keys {
     ) -> Result<(), String> {
         let Outcome { payment, receipt, institution, terms } = *outcome;
         let Some((terms, key)) = terms.and_then(|it| Some((it, it.key?))) else { return Ok(()) };
-        let (id, code) = (payment.id, receipt.code);
-        let record = PaymentRecord::from(&payment);
+        let (id, code, record) = (payment.id, receipt.code, PaymentRecord::from(&payment));
         let (payer, payee) = terms.parties(&payment);
         let routing = routing_account(payer, payee);
         let scope = |hash| (institution, payer, routing, hash);
@@ -100,11 +117,9 @@ impl Keys {
         if self.has_final_answers && (receipt.replay || code == OutcomeCode::KeyReused) {
             self.answered.insert((scope(key.hash), id));
         }
-        // No answer could be final for an id that is too early for the window and outlives the key.
-        let is_too_early = |first: &FirstUse| {
-            self.has_final_answers
-                && code == OutcomeCode::FromFuture
-                && first.until <= id.time().plus_ms(self.window_back_ms)
+        // No answer could be final for an id that is too early for the window and must be retired.
+        let is_too_early = |(first, hash, _): &(FirstUse, u128, bool)| {
+            code == OutcomeCode::FromFuture && self.retires(id, first, *hash != key.hash)
         };
         if receipt.replay {
             let ended_so = |first: &FirstUse| {
@@ -120,7 +135,7 @@ impl Keys {
             uses.iter().find(|(.., is_same)| !is_same).ok_or_else(wrong)?;
             tally.count("key: refused, other content");
         } else if uses.iter().any(|(first, ..)| time < first.until)
-            && !uses.iter().any(|(first, ..)| is_too_early(first))
+            && !uses.iter().any(is_too_early)
             // The receiver of a slot answers `moved` while the keys are on their way.
             && !matches!(code, OutcomeCode::UnknownKey | OutcomeCode::Moved)
         {
@@ -137,8 +152,11 @@ impl Keys {
             tally.count("key: an answered id comes again after expiry");
         } else if is_kept(code) {
             tally.count(if uses.is_empty() { "key: kept" } else { "key: kept again after expiry" });
-            let (content, until) = (terms.content(&record), time.plus_ms(key.keep_ms));
-            self.uses.insert(scope(key.hash), vec![FirstUse { id, content, code, until }]);
+            let until = time.plus_ms(key.keep_ms);
+            for hash in Self::used_hashes(key, code) {
+                let content = terms.content_under(Some(hash), &record);
+                self.uses.insert(scope(hash), vec![FirstUse { id, content, code, until }]);
+            }
         } else if code == OutcomeCode::TooManyKeys {
             tally.count("key: refused, no room");
         }

@@ -16,6 +16,7 @@ const FIRST_WITH_TERMS: u64 = 6;
 const FIRST_WITH_ALIASES: u64 = 8;
 const FIRST_WITH_DOCUMENTS: u64 = 8;
 const FIRST_WITH_FINAL_ANSWERS: u64 = 8;
+const FIRST_WITH_CANCELLATIONS: u64 = 9;
 
 #[derive(Debug)]
 pub struct Rules {
@@ -31,6 +32,10 @@ impl Rules {
     /// Whether the answers of keys in the next block are final for their ids.
     pub const fn has_final_answers(&self) -> bool {
         self.version >= FIRST_WITH_FINAL_ANSWERS
+    }
+
+    pub const fn has_cancellations(&self) -> bool {
+        self.version >= FIRST_WITH_CANCELLATIONS
     }
 
     pub fn executed(

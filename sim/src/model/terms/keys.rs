@@ -1,18 +1,20 @@
 //! Callers' keys: the first outcome answers every later payment with the key. Used quotes are kept among them.
 
-use tributary_chain::terms::CallerKey;
+use tributary_chain::terms::{CallerKey, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, Position,
+    AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, PaymentKind, Position,
     Receipt, Slot, SlotRange, TimeMs,
 };
 
 use super::{Request, TermsState, check_period};
+use crate::features::charter::model::Business;
 use crate::features::exchange::model::quotes::between_ends;
 use crate::model::chain::{Chain, Refused, SignedPayment, replay};
 use crate::model::choices::KeyRow;
 use crate::model::difference::Difference;
 use crate::model::ids::{Content, is_kept};
+use crate::model::payments::check_shape;
 
 /// A key that lasts longer than this after the time of its id is a reference.
 const SHORT_KEY_MS_MAX: u64 = 25 * 3_600_000;
@@ -122,6 +124,7 @@ impl Chain {
         let id = signed.payment.id;
         if self.version().retires_ids
             && first.until <= id.time().plus_ms(self.rules.id_window_back_ms)
+            || self.version().retires_aliased_ids && first.scope.hash != key.hash
         {
             let content = Content::WithTerms(Box::new(request.clone()));
             match self.ids.earlier_outcome(id, &content, self.block.time, &self.rules) {
@@ -150,6 +153,33 @@ impl Chain {
         } else {
             Refused::from(OutcomeCode::KeyReused).receipt()
         })
+    }
+
+    /// The refusal that a sender asks for. Unlike any other, it is kept under the alias too.
+    pub(super) fn cancel_payment(
+        &mut self,
+        signed: SignedPayment<'_>,
+        terms: &Terms,
+        cause: u16,
+    ) -> Result<Receipt, Refused> {
+        let (payment, by) = (signed.payment, signed.batch.institution);
+        check_shape(&payment, self.is_hf())?;
+        self.check_place(&payment)?;
+        let payer = between_ends(signed).debit;
+        let account = match terms.purpose.named_hold() {
+            Some(_) if payment.kind == PaymentKind::Payment => payment.credit,
+            None if payer == payment.debit || payment.debit.class() == AccountClass::Hf => payer,
+            _ => return Err(OutcomeCode::KindMismatch.into()),
+        };
+        if by != account.institution() {
+            self.check_sender(by, account, Business::Existing)?;
+        }
+        let code = OutcomeCode::RegistryConflict;
+        if let Some(key @ CallerKey { alias: Some(hash), .. }) = terms.key {
+            let request = Request { key: Some(hash), ..Request::new(payment, terms) };
+            self.keep_key(self.new_key(signed, CallerKey { hash, ..key }, request), code);
+        }
+        Ok(Refused { code, detail: cause.into() }.receipt())
     }
 
     /// The entry that a payment's key gets if it commits. It outlasts every id.

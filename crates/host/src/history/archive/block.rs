@@ -134,11 +134,13 @@ impl Block {
         (!self.is_late(index)).then_some(batch.institution)
     }
 
-    /// The terms of the payment at an index. A late outcome has none.
+    /// The terms of the payment at an index. A late outcome has none, nor has the cancellation of a
+    /// payment without terms.
     #[must_use]
     pub fn terms(&self, index: u32) -> Option<&Terms> {
         let (batch, offset) = self.batch_of(index as usize)?;
         terms::find(&batch.terms, offset.checked_sub(batch.operations.len())?.try_into().ok()?)
+            .filter(|terms| !terms.only_cancel())
     }
 
     /// The batch whose first outcome has this index, and its receipts.

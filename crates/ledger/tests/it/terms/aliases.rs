@@ -50,6 +50,22 @@ fn keys_from_before_the_switch_are_found_and_each_keeps_its_own_payment() {
 }
 
 #[test]
+fn from_version_9_a_copy_without_the_alias_that_answered_it_never_pays() {
+    for (version, copy) in [(8, Committed), (9, IdReused)] {
+        for (minor, answer) in [(100, Committed), (7, KeyReused)] {
+            let mut scene = Scene::new();
+            scene.upgrade_to(version);
+            scene.pay(100, keyed(BARE, Purpose::Plain));
+            let retry = scene.payment(minor);
+            for _ in 0..2 {
+                assert_eq!(scene.submit(retry, with_alias(QUOTED, BARE)).code, answer);
+            }
+            assert_eq!(said(scene.submit(retry, keyed(QUOTED, Purpose::Plain))), (copy, 0));
+        }
+    }
+}
+
+#[test]
 fn both_spellings_in_one_batch_pay_once() {
     let mut scene = newest();
     let items = [with_alias(BARE, QUOTED), with_alias(QUOTED, BARE)];

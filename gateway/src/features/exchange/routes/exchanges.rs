@@ -319,6 +319,8 @@ async fn explained(
         problem
             .and("repeat it with a new quote and the same idempotency key, within its 24 hours")
             .at("quote")
+    } else if problem.is(OutcomeCode::RegistryConflict) {
+        problem.and("use a new quote and a new idempotency key")
     } else if problem.is(QuoteUsed) || problem.is(Code::AmountOverLimit) {
         problem.at("quote")
     } else {

@@ -1,0 +1,67 @@
+//! Cancellations: a final refusal that the sender asks for, so that no copy of a payment executes later.
+//!
+//! [`crate::execute::entry`] has found id, key and alias unused, and stores the refusal under the first two.
+//! No owner's signature, approval, proof or quote is checked: it may be the very reason to cancel, and
+//! the sender could have withheld the payment anyway.
+
+use tributary_chain::terms::Terms;
+use tributary_types::{Amount, OutcomeCode, PaymentKind, Receipt};
+
+use super::{KeptKey, KeyScope};
+use crate::execute::movement::Movement;
+use crate::execute::payment::PaymentContext;
+use crate::ledger::{ChainState, Ledger};
+use crate::limits::GROUP_ROWS_MAX;
+use crate::refusal::{Refusal, ensure};
+
+impl Ledger {
+    /// Returns the refusal, and stores it under the alias. `own` is the entry that the key will get.
+    #[cold]
+    pub(crate) fn cancel_payment(
+        &mut self,
+        context: &PaymentContext<'_>,
+        terms: &Terms,
+        cause: u16,
+        own: Option<KeptKey>,
+    ) -> Result<Receipt, Refusal> {
+        self.check_cancellation(context, terms)?;
+        let code = OutcomeCode::RegistryConflict;
+        let alias = terms.key.and_then(|key| key.alias.filter(|alias| *alias != key.hash));
+        if let Some((alias, own)) = alias.zip(own) {
+            // Both rows must leave the reserve for the keys of migrating slots free.
+            ensure(self.core.terms.keys.can_take(GROUP_ROWS_MAX + 2), OutcomeCode::TooManyKeys)?;
+            let tag = self.core.tag_of(&KeyScope::of(context, terms, alias));
+            let content = terms.content_under(Some(alias), context.record).short();
+            self.core.terms.keys.insert(KeptKey { tag, content, code, ..own });
+        }
+        Ok(Receipt::refused(code, Amount::new(cause.into())))
+    }
+
+    /// Only the chain that would execute the payment cancels it, and only for who may send it.
+    fn check_cancellation(
+        &self,
+        context: &PaymentContext<'_>,
+        terms: &Terms,
+    ) -> Result<(), Refusal> {
+        let (payment, core) = (context.payment, &self.core);
+        match (Movement::of(payment)?, &self.chain_state) {
+            // The slot was checked before the id, and a migrated customer keeps its old issuer.
+            (Movement::User(_), ChainState::User(_)) if core.shape.has_moves() => {}
+            (Movement::User(it), ChainState::User(_)) => it.check_chain(payment, &core.rules)?,
+            (Movement::Hf(it), ChainState::Hf(_)) => it.check_chain(payment, &core.rules)?,
+            _ => return Err(OutcomeCode::WrongChain.into()),
+        }
+        let payer = terms.parties(payment).0;
+        let (sponsored, fits_purpose) = match terms.purpose.named_hold() {
+            Some(_) => (payment.credit, payment.kind == PaymentKind::Payment),
+            // The record of a merchant's exchange debits the last dealer.
+            None => (payer, payer == payment.debit || payment.debit.is_merchant()),
+        };
+        ensure(fits_purpose, OutcomeCode::KindMismatch)?;
+        // A suspended member may cancel too.
+        if sponsored.institution() == context.institution {
+            return Ok(());
+        }
+        core.check_sponsor_or_successor(context.institution, sponsored)
+    }
+}
