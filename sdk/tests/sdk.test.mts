@@ -322,7 +322,7 @@ then.fee = { to = "ts-wallet", fixed = "0.10" }`;
   assert.equal(paid.fees?.[0]?.amount, 10n);
   await has(9_390n);
   const { totals, policies } = await api.getCustomerCompliance(name);
-  assert.equal(totals?.paid_today, 600n);
+  assert.equal(totals?.paid_today, 610n);
   assert.deepEqual((await api.getPaymentPolicies(paid.id)).payer, policies);
   await api.withdrawPolicy(name);
   assert.equal((await take(api.policies())).find((it) => it.name === name)?.release, undefined);

@@ -43,7 +43,7 @@ class Policies(unittest.TestCase):
         paid = api.pay("b", payment)
         self.assertEqual([it["amount"] for it in paid["fees"] or []], [10])
         customer = api.get_customer_compliance(NAME)
-        self.assertEqual((customer["totals"]["paid_today"], customer["blocked_amount"]), (600, 0))
+        self.assertEqual((customer["totals"]["paid_today"], customer["blocked_amount"]), (610, 0))
         self.assertEqual(api.get_payment_policies(paid["id"])["payer"], customer["policies"])
         self.assertEqual(api.dry_run_refund("c", {"payment": paid["id"]})["payee"], account)
         self.assertIn(api.withdraw_policy(NAME), list(api.policies()))

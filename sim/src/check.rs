@@ -267,7 +267,8 @@ impl Checks {
         self.check("once", once);
         let accounts = self.accounts.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(accounts);
-        let added = self.added_legs.executed(&body, &block.outcomes);
+        let reserves_fees = ledger.rules().version >= 9 && ledger.rules().since < header.height;
+        let added = self.added_legs.executed(&body, &block.outcomes, reserves_fees);
         self.report(added.map_err(Violation::at("added legs", header)));
         let exchanges = self.exchanges.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(exchanges.map_err(Violation::at("exchanges", header)));

@@ -131,7 +131,7 @@ impl Ledger {
                 .map(|user| self.longest_queue(user)),
             legs_in_transit: user
                 .filter(|_| rules.version.has_exchanges)
-                .map(|user| Fill::of(user.transfers.count(), IN_TRANSIT_WITH_EXCHANGES_MAX)),
+                .map(|user| Fill::of(user.outcomes_in_transit(&self.core), IN_TRANSIT_WITH_EXCHANGES_MAX)),
             transfers: transfers.collect(),
             messages: messages.collect(),
         }

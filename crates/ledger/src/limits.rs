@@ -154,3 +154,6 @@ pub const PROXY_RESERVE: u128 = 1 << 112;
 /// No exchange for another chain is accepted with more payments in transit to all chains together. A short reply ends
 /// several legs, and their outcomes must fit one message between nodes beside those of all waiting refunds.
 pub const IN_TRANSIT_WITH_EXCHANGES_MAX: usize = 16_384;
+/// Reserved fees share that room. None is reserved while so many payments to the payee's chain are unanswered, so
+/// that one chain that is down does not take all of it.
+pub const UNANSWERED_WITH_FEES_MAX: usize = 2_048;

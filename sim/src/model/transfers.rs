@@ -47,7 +47,7 @@ impl Chain {
         self.check_headroom(&[*payment], "clearing: no headroom, transfer")?;
         self.ask_for_credit(peer, &[*payment]);
         let previous_debit = self.debit(payment.debit, amount, self.block.position());
-        self.follow_policies(passed);
+        self.open_charge(payment, passed);
         Ok(moved(OutcomeCode::InTransit, previous_debit, NO_ENTRY))
     }
 
@@ -196,6 +196,7 @@ impl Chain {
             self.count(leg);
             self.decide(leg, receipt);
         }
+        self.end_charge(&legs[0], !matches!(end, End::Refused(_)));
         Some(())
     }
 

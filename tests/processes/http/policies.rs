@@ -209,10 +209,10 @@ fn both_sides_of_a_transfer_are_traced(api: &Api, applied: &Value) {
         assert_eq!(api.get(&path).json["fees"][0]["amount"], "10");
         api.get(&format!("{path}/policies")).is(200, &json!({"payer": applied, "payee": applied}));
     }
-    a_refusal_names_its_fee(api);
+    a_refusal_costs_no_fee(api);
 }
 
-fn a_refusal_names_its_fee(api: &Api) {
+fn a_refusal_costs_no_fee(api: &Api) {
     let balance = || api.get("/v1/customers/ann").field("balance").parse::<u64>().unwrap();
     let costs = ["t1", "t2"].map(|name| {
         api.post(&format!("/v1/customers/{name}/freeze"), "", &json!({})).is(200, &json!({}));
@@ -226,7 +226,7 @@ fn a_refusal_names_its_fee(api: &Api) {
         assert_eq!(retry["results"][0]["problem"]["fees"], first["fees"]);
         cost
     });
-    assert!(costs.contains(&10), "{costs:?}");
+    assert_eq!(costs, [0, 0]);
 }
 
 fn the_pages_show_it(api: &Api, refused: &str, charged: &str) {

@@ -28,7 +28,7 @@ use tributary_types::{
     TimeMs,
 };
 use tributary_wire::node::{NodeError, Submitted};
-use tributary_wire::query::{AnswerValue, EngineStatus, Query};
+use tributary_wire::query::{AnswerValue, EngineStatus, PaymentFound, Query};
 use tributary_wire::witness::ReadPoint;
 
 use super::proof::ProofCapture;
@@ -210,6 +210,8 @@ pub enum Found {
     Newest,
     /// Where the id's latest outcome stands, if it is remembered.
     Payment(Option<Position>),
+    /// The id has no outcome yet, but can get one even after its window.
+    ReservedFee(Box<PaymentFound>),
     /// [`Position::NONE`] if the account has no history.
     LastEntry(Position),
     /// `None` if there is no such account.

@@ -15,7 +15,10 @@ pub async fn find(
     chain: &ChainHandle,
     id: PaymentId,
 ) -> Result<(AsOf, Option<PaymentFound>), NodeError> {
-    let (as_of, position) = locate(queries, chain, id).await?;
+    let (as_of, position) = match chain.read_state(StateRead::Payment(id)).await? {
+        (as_of, Found::ReservedFee(fee)) => return Ok((as_of, Some(*fee))),
+        read => locate_after(queries, chain, id, read).await?,
+    };
     let Some(position) = position else { return Ok((as_of, None)) };
     let block = queries.archive.block(chain, position.height()).await?;
     let found = block.outcome(position.index()).map(|(subject, receipt)| PaymentFound {
@@ -37,7 +40,18 @@ pub async fn locate(
     chain: &ChainHandle,
     id: PaymentId,
 ) -> Result<(AsOf, Option<Position>), NodeError> {
-    let (as_of, remembered) = match chain.read_state(StateRead::Payment(id)).await? {
+    let read = chain.read_state(StateRead::Payment(id)).await?;
+    locate_after(queries, chain, id, read).await
+}
+
+async fn locate_after(
+    queries: &Queries,
+    chain: &ChainHandle,
+    id: PaymentId,
+    read: (AsOf, Found),
+) -> Result<(AsOf, Option<Position>), NodeError> {
+    let (as_of, remembered) = match read {
+        (as_of, Found::ReservedFee(_)) => return Ok((as_of, None)),
         (as_of, Found::Payment(remembered)) => (as_of, remembered),
         _ => return Err(wrong_reply_kind()),
     };

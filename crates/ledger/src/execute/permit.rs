@@ -136,6 +136,13 @@ impl UserChain {
         let rows = (payer, payee);
         self.check_funds_and_capacity(core, plan, payment.amount, rows)?;
         let policy_writes = self.check_policies(core, block, plan, rows)?;
+        match (policy_writes.as_deref(), plan) {
+            (Some(writes), Outgoing(_, peer)) => self.check_room_for_fees(core, writes, peer, 1)?,
+            (Some(writes), Exchange(_, legs, Some(peer))) => {
+                self.check_room_for_fees(core, writes, peer, legs.all.len())?
+            }
+            _ => {}
+        }
         let booking = self.choose_booking(core, plan, payment.amount, payer)?;
         // Clearing comes last, because it takes the headroom that it checks.
         match (plan, booking) {

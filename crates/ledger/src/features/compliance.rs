@@ -7,6 +7,8 @@
 //! | [`checks`] | applies the policies to a payment |
 //! | [`exchanges`] | applies them to both ends and to each leg of an exchange |
 //! | [`fees`] | checks and books the fees that they demand |
+//! | [`charges`] | keeps the cost of a payment to another chain open until the reply |
+//! | [`embargoes`] | applies the cluster's policies to issues, and its embargoes to what was accepted earlier |
 //! | [`legal_orders`] | executes orders, and keeps them for ever |
 //! | [`restrictions`] | applies the orders in force to payments and to the proxies of merchants |
 //! | [`read`] | the answers to queries |
@@ -15,7 +17,9 @@
 //! one for orders in each check of parties or funds.
 
 mod changes;
+mod charges;
 mod checks;
+mod embargoes;
 mod exchanges;
 mod fees;
 mod legal_orders;
@@ -40,6 +44,7 @@ pub use self::restrictions::Restriction;
 pub use crate::features::exchange::dealers::Dealers;
 pub use legal_orders::ExecutedOrder;
 
+use self::charges::Charge;
 use self::restrictions::Restrictions;
 use crate::collections::append_log::{AppendLog, Logged};
 use crate::collections::expiring::ExpiringTable;
@@ -62,6 +67,7 @@ pub(crate) struct Compliance {
     pub(crate) orders: ExpiringTable<ExecutedOrder>,
     /// Derived from the orders.
     pub(crate) restrictions: Restrictions,
+    pub(crate) charges: ExpiringTable<Charge>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -105,10 +111,10 @@ canonical!(AppliedRelease { release: Release, since: Position, time: TimeMs });
 
 impl Default for Compliance {
     fn default() -> Self {
-        let (versions, releases, profiles, profile_hints, orders, restrictions) =
+        let (versions, releases, profiles, profile_hints, orders, restrictions, charges) =
             Default::default();
         let in_force = Hashed::new(InForce::default());
-        Self { in_force, versions, releases, profiles, profile_hints, orders, restrictions }
+        Self { in_force, versions, releases, profiles, profile_hints, orders, restrictions, charges }
     }
 }
 

@@ -111,6 +111,9 @@ impl Ledger {
     }
 
     fn validate_user(&self, user: &UserChain) -> Result<(), Violation> {
+        check("charges belong to payments in transit", user.are_charges_open(&self.core), || {
+            "a payment has ended without its charge".to_owned()
+        })?;
         for proxy in user.proxies.rows() {
             validate_proxy(proxy)?;
         }

@@ -69,7 +69,7 @@ pub(crate) struct Holds {
     pub(crate) payers: Payers,
 }
 
-/// Derived from the table. Payers are row numbers of accounts.
+/// Derived from the table and the reserved fees. Payers are row numbers of accounts.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Payers {
     /// Only sums above zero.
@@ -161,6 +161,9 @@ impl UserChain {
         if sum_of(&legs) > hold.remaining {
             return Err(Refusal { code: OutcomeCode::CaptureExceedsHold, detail: hold.remaining });
         }
+        // Only the payer's institution learns the rule.
+        let is_own = context.institution == hold.payer.institution();
+        core.check_embargo(context.payment).map_err(|it| if is_own { it } else { it.code.into() })?;
         let permit =
             Permit::for_capture(self, core, context, hold, Legs { all: &legs, fingerprint })?;
         let receipt = self.book(core, block, permit);
@@ -186,6 +189,15 @@ impl Core {
         self.terms.holds.table.insert(hold);
         self.terms.holds.payers.add(row, &hold);
         Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into()))
+    }
+
+    /// Reserves the money and the headroom of a fee that has passed its checks, or frees them.
+    pub(crate) fn hold_fee(&mut self, fee: &Payment, is_held: bool) {
+        let payer = self.accounts.find(fee.debit).expect("accounts are never removed");
+        let (payers, amount) = (&mut self.terms.holds.payers, fee.amount.get());
+        let before = payers.held(payer);
+        payers.set_held(payer, if is_held { before + amount } else { before - amount });
+        self.reserve_fee_headroom(fee, is_held);
     }
 
     /// An account's debit total after it pays `amount` with money that is neither held nor blocked.
@@ -276,6 +288,11 @@ impl Core {
         let mut payers = Payers::default();
         for hold in self.terms.holds.table.iter().filter(|hold| !self.is_detached(hold)) {
             payers.add(self.covering_payer(&payers, hold)?, hold);
+        }
+        for fee in self.compliance.reserved_fees() {
+            let covers = |payer: &u32| fee.amount <= self.available(&payers, *payer);
+            let payer = self.accounts.find(fee.debit).filter(covers)?;
+            payers.set_held(payer, payers.held(payer) + fee.amount.get());
         }
         Some(payers)
     }

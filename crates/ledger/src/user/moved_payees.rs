@@ -59,6 +59,7 @@ impl UserChain {
         };
         self.transfers.pop(source);
         core.decide(block, &payment, receipt);
+        self.end_charge(core, block, &payment, receipt.code.is_committed());
         Ok(())
     }
 }

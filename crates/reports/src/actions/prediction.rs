@@ -159,7 +159,9 @@ async fn ruling(
     account: AccountId,
     request: &Request,
 ) -> Result<Ruling, AskError> {
-    let Some(client) = client_for(client, account) else { return Ok(Ruling::default()) };
+    let is_own_issuer = account.class().may_be_negative() && client.access().covers(account);
+    let client = if is_own_issuer { Some(hurried(client)) } else { client_for(client, account) };
+    let Some(client) = client else { return Ok(Ruling::default()) };
     let read = Box::pin(client.compliance().ruling(account, request)).await;
     Ok(match tolerated(account, read)?.unwrap_or_default() {
         Ruling { refusal: refusal @ Some(_), .. } => Ruling { refusal, ..Ruling::default() },

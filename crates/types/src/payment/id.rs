@@ -66,8 +66,12 @@ impl PaymentId {
     #[must_use]
     pub const fn leg(self, number: u16) -> Self {
         const STEP: u128 = 0x278d_de6e_5fd2_9f05;
+        self.with_low_bits(self.0.wrapping_add(STEP * number as u128))
+    }
+
+    const fn with_low_bits(self, bits: u128) -> Self {
         const LOW_BITS: u128 = (1 << 62) - 1;
-        Self(self.0 & !LOW_BITS | ((self.0 & LOW_BITS) + STEP * number as u128) & LOW_BITS)
+        Self(self.0 & !LOW_BITS | bits & LOW_BITS)
     }
 
     /// The id of fee `number`, from 0, of the payment with this id. No leg of a split has it.
@@ -75,6 +79,12 @@ impl PaymentId {
     pub const fn fee(self, number: u16) -> Self {
         const FIRST_FEE: u16 = 1 << 10;
         self.leg(FIRST_FEE.saturating_add(number))
+    }
+
+    /// The id of the payment whose [fee](Self::fee) `number` would have this id.
+    #[must_use]
+    pub const fn of_fee(self, number: u16) -> Self {
+        self.with_low_bits(self.0.wrapping_sub(Self(0).fee(number).0))
     }
 
     /// The bytes, most significant first.

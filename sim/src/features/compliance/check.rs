@@ -1,5 +1,6 @@
 //! A fee belongs to a payment or hold that its block accepts, and stays within what the payer has signed. A
 //! seizure belongs to an order that its block commits, and an order seizes once over all ids and chains.
+//! From version 9 on, a payment to another chain pays its fees only in the block that commits it.
 //!
 //! The checker does not need the model, so it goes on after a restore.
 
@@ -9,7 +10,7 @@ use tributary_chain::regulator::Measure;
 use tributary_chain::{Action, Body};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{AccountId, AccountName, Amount, Link, OutcomeCode};
+use tributary_types::{AccountId, AccountName, Amount, Link, OutcomeCode, PaymentId};
 
 use crate::check::outcomes::with_terms;
 
@@ -17,10 +18,12 @@ use crate::check::outcomes::with_terms;
 pub struct AddedLegs {
     /// The account, the regulator and the id of each order that has seized.
     seized: BTreeSet<(AccountId, AccountName, AccountName)>,
+    /// What each payment that went to another chain may pay in fees with its commit.
+    sent: BTreeMap<(AccountId, PaymentId), Amount>,
 }
 
 impl AddedLegs {
-    pub fn executed(&mut self, body: &Body, outcomes: &BlockOutcomes) -> Result<(), String> {
+    pub fn executed(&mut self, body: &Body, outcomes: &BlockOutcomes, reserves_fees: bool) -> Result<(), String> {
         // What each accepted payment may still pay in fees, and the seizures that are still to come.
         let (mut allowed, mut ordered) = (BTreeMap::new(), BTreeSet::new());
         for (subject, receipt, origin) in with_terms(body, outcomes).filter(|it| !it.1.replay) {
@@ -56,10 +59,16 @@ impl AddedLegs {
                     && (code.is_committed() || code.is_pending() || code == OutcomeCode::Held) =>
                 {
                     let most = origin.terms.and_then(|it| it.fee_max);
-                    allowed.insert(
+                    let waits = reserves_fees && code == OutcomeCode::InTransit;
+                    let allowances = if waits { &mut self.sent } else { &mut allowed };
+                    allowances.insert(
                         (payment.debit, payment.id),
                         most.unwrap_or(Amount::new(u128::MAX)),
                     );
+                }
+                _ if code.is_committed() => {
+                    let key = (payment.debit, payment.id);
+                    allowed.extend(self.sent.get(&key).map(|most| (key, *most)));
                 }
                 _ => {}
             }

@@ -57,7 +57,10 @@ impl Chain {
         peer.into_iter().for_each(|peer| self.ask_for_credit(peer, &legs));
         used.into_iter().for_each(|key| self.keep_key(key, OutcomeCode::Committed));
         sum.into_iter().for_each(|sum| self.keep_sum(sum));
-        self.follow_policies(passed);
+        match peer {
+            Some(_) => self.open_charge(&first, passed),
+            None => self.follow_policies(passed),
+        }
         Ok(receipt)
     }
 

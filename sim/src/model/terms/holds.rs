@@ -21,7 +21,8 @@ impl Chain {
     /// The money of an account that only captures can spend.
     pub(crate) fn held(&self, account: AccountId) -> u128 {
         let holds = self.terms.holds.values().filter(|hold| hold.payment.debit == account);
-        holds.map(|hold| hold.rest).sum()
+        let fees = self.reserved_fees().filter(|fee| fee.debit == account);
+        holds.map(|hold| hold.rest).chain(fees.map(|fee| fee.amount.get())).sum()
     }
 
     pub(in crate::model) fn take_holds(&mut self, holds: &[Hold]) {
@@ -69,10 +70,11 @@ impl Chain {
 
     pub(super) fn capture(
         &mut self,
-        payment: &Payment,
+        signed: SignedPayment<'_>,
         id: PaymentId,
         further: &[Leg],
     ) -> Result<Receipt, Refused> {
+        let payment = &signed.payment;
         let (hold, legs) = (self.hold_between(payment, id)?, self.checked_legs(*payment, further)?);
         if further.iter().any(|leg| leg.merchant.institution() != payment.credit.institution()) {
             return Err(OutcomeCode::Unauthorized.into());
@@ -80,6 +82,11 @@ impl Chain {
         let amount = legs.iter().map(|leg| leg.amount.get()).sum();
         let exceeds = Refused { code: OutcomeCode::CaptureExceedsHold, detail: hold.rest };
         let rest = hold.rest.checked_sub(amount).ok_or(exceeds)?;
+        if let Err(refused) = self.check_embargo(payment) {
+            self.block.seen.push("policies: capture under embargo");
+            let is_own = signed.batch.institution == payment.debit.institution();
+            return Err(if is_own { refused } else { refused.code.into() });
+        }
         self.check_payees(&legs)?;
         self.terms.holds.remove(&(payment.debit, id));
         if rest > 0 {

@@ -2,7 +2,7 @@
 
 use tributary_chain::terms::Leg;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, Link, OutcomeCode, PaymentRecord, Receipt};
+use tributary_types::{AccountClass, Link, OutcomeCode, PaymentId, PaymentRecord, Receipt};
 
 use super::linked;
 use crate::model::chain::{Chain, Refused, SignedPayment};
@@ -25,6 +25,18 @@ impl Chain {
         let receipt = linked(self.pay_legs(&legs), Link::LegOf(legs[0].id));
         self.follow_policies(passed);
         Ok(receipt)
+    }
+
+    /// Uses up the id of a leg that may be paid later.
+    pub(crate) fn reserve_leg(&mut self, leg: &Payment) {
+        self.ids.retire(leg.id, Content::Leg);
+    }
+
+    pub(crate) fn pay_reserved_fee(&mut self, fee: &Payment, of: PaymentId) {
+        let position = self.block.late_position();
+        let paid = linked(self.move_money(fee, position), Link::FeeOf(of));
+        self.ids.update(fee.id, paid.code, position);
+        self.block.late.push((PaymentRecord::from(fee), paid));
     }
 
     pub(super) fn checked_legs(

@@ -32,7 +32,8 @@ const COLUMNS: &[&str] =
 const IN_TABLE: &[&str] = &["rule", "then", "account", "payments", "amount", "fees", "first"];
 const APPROXIMATE: &str = "This is an estimate. It tests only this file, and only payments that were \
     accepted. What it refuses does not count towards the totals, but balances stay as they really \
-    were, with held money in them. It takes every approval as given, and every fee as payable.";
+    were, with held money in them. It takes every approval as given, and every fee as payable. \
+    It tests no issuer and no capture, and counts no fee towards the totals.";
 const WITHOUT_PROFILES: &str =
     "A member's warehouse has no levels and tags, so every account has level 0 and no tags here.";
 

@@ -49,8 +49,11 @@ impl Compliance<'_> {
         account: AccountId,
         request: &Request,
     ) -> Result<Option<Ruling>, AskError> {
+        // An issuer is tested only where it pays another institution.
+        let is_exempt = account.class().may_be_negative()
+            && account.has_sponsor_of(request.payment().credit);
         // Limits and fees are decided at the hold.
-        if request.terms().purpose.named_hold().is_some() || account.class().may_be_negative() {
+        if request.terms().purpose.named_hold().is_some() || is_exempt {
             return Ok(None);
         }
         let exchange = request.exchange_legs();
@@ -143,6 +146,7 @@ impl Compliance<'_> {
 
     /// The fees that this chain has taken for a payment, split or hold, as far as the certificate may read them.
     /// Each is a payment of its own, which its merchant can refund.
+    /// From version 9 of the rules on, those of a pending transfer are only reserved, and its refusal frees them.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.

@@ -3,7 +3,7 @@
 //! An id executes only in a block whose time is close to the time in the id. So only the blocks
 //! within that window are searched, from the id's time outward: the outcome is most likely there. A
 //! pending payment is decided later, by a late outcome in some later block. Those blocks are
-//! searched forward.
+//! searched forward. A reserved fee is booked in the block that commits its payment, however late.
 //!
 //! Ids are unique among what was submitted to one chain. A payment that arrives from another chain
 //! has an id that was chosen there, perhaps to hide a payment of this chain. So it counts only if
@@ -17,6 +17,7 @@
 //! next one for the id is shorter.
 
 use memchr::memmem::Finder;
+use tributary_chain::policy::ruling::FEES_MAX;
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
 use tributary_types::{BlockHeight, OutcomeCode, PaymentId, PaymentRecord, Position, TimeMs};
@@ -70,7 +71,13 @@ impl<'a> Search<'a> {
     /// # Errors
     /// [`ReadError::Abandoned`] if the caller has left, or another [`ReadError`].
     pub fn run(&self, window: IdWindow, last: BlockHeight) -> Result<Option<Position>, ReadError> {
-        let Some(first) = self.first_outcome(window, last)? else { return Ok(None) };
+        let first = self.first_outcome(window, last)?;
+        if first.is_none_or(|hit| hit.is_late)
+            && let Some(fee) = self.late_fee(window, last)?
+        {
+            return Ok(Some(fee.position));
+        }
+        let Some(first) = first else { return Ok(None) };
         if !first.code.is_pending() {
             return Ok(Some(first.position));
         }
@@ -133,6 +140,21 @@ impl<'a> Search<'a> {
             arrived = arrived.or(hits.last().copied());
         }
         Ok(arrived)
+    }
+
+    /// The outcome of the id as a fee of a payment that was pending.
+    fn late_fee(&self, window: IdWindow, last: BlockHeight) -> Result<Option<Hit>, ReadError> {
+        for number in (0..).take(FEES_MAX) {
+            let payment = Self::new(self.reader, self.id.of_fee(number), self.is_wanted);
+            if let Some(first) = payment.first_outcome(window, last)?
+                && first.code.is_pending()
+                && let Some(end) = payment.decided_after(&first, last)?
+                && let Some(fee) = self.look(end.position.height())?.iter().find(|it| !it.is_late)
+            {
+                return Ok(Some(*fee));
+            }
+        }
+        Ok(None)
     }
 
     /// The late outcome that decided a pending payment, if there is one up to `last`.
@@ -281,6 +303,20 @@ mod tests {
     }
 
     #[test]
+    fn a_fee_is_found_beyond_its_window() {
+        let id = PaymentId::new(TimeMs::new(1_000), [7; 10]);
+        let link = tributary_types::Link::FeeOf(id).to_detail();
+        let late = [(id, Amount::ZERO), (id.fee(0), link), (id.fee(1), link)]
+            .map(|(id, detail)| (payment(id), Receipt::refused(Code::Committed, detail)));
+        let reader = replica_with(&[
+            stored_block(1, 1_000, vec![pending(id)], vec![]),
+            stored_block_of(2, 9_000, vec![], late.into()),
+        ]);
+        let found = [0, 1].map(|number| find(&reader, id.fee(number), 2).unwrap());
+        assert_eq!(found, [position(2, 1), position(2, 2)]);
+    }
+
+    #[test]
     fn an_arrived_payment_does_not_hide_a_submitted_one_with_its_id() {
         let id = PaymentId::new(TimeMs::new(1_000), [7; 10]);
         let arrived = || {
@@ -355,8 +391,9 @@ mod tests {
             (found, reads.get())
         };
         let unknown = PaymentId::new(TimeMs::new(997), [8; 10]);
-        assert_eq!(find(unknown), (None, 13), "the window and the block before it");
-        assert_eq!(find(unknown), (None, 2), "the first again, and the one with near ids");
+        // The id could be either fee of a payment, which adds two short searches.
+        assert_eq!(find(unknown), (None, 13 + 2 * 2), "the window and the block before it");
+        assert_eq!(find(unknown), (None, 3 * 2), "the first again, and the one with near ids");
         assert_eq!(find(id(1_000)).0, position(10, 0));
     }
 

@@ -49,7 +49,13 @@ impl UserChain {
                 })
             }
         };
-        if let Some(writes) = policy_writes {
+        if matches!(booking, Booking::Send(_) | Booking::Exchange(_, Some(_)))
+            && (policy_writes.is_some() || core.compliance.profiles.len() > 0)
+            && core.rules.version.has_free_refusals
+        {
+            let writes = policy_writes.map(|it| *it).unwrap_or_default();
+            self.open_charge(TOKEN, core, block, (payment, position), writes);
+        } else if let Some(writes) = policy_writes {
             self.write_periods_and_fees(TOKEN, core, block, *writes);
         }
         receipt

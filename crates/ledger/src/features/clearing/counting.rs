@@ -174,6 +174,11 @@ impl Core {
         }
     }
 
+    /// Reserves the headroom that was checked for a fee together with its payment, or frees it.
+    pub(crate) fn reserve_fee_headroom(&mut self, fee: &Payment, is_reserved: bool) {
+        self.change_reserved(Flow::of(fee), if is_reserved { 1 } else { -1 });
+    }
+
     /// Frees the headroom of the part of a hold that is captured, voided or expired.
     pub(crate) fn free_headroom_of(&mut self, hold: &Hold, amount: Amount) {
         self.change_reserved(Flow::held(hold, amount), -1);
@@ -323,7 +328,8 @@ impl Ledger {
         let transfers = self.core.channels.peers().flat_map(|peer| user.transfers.to(peer));
         let holds =
             self.core.terms.holds.table.iter().filter_map(|it| Flow::held(it, it.remaining));
-        for flow in refunds.chain(transfers).filter_map(Flow::of).chain(holds) {
+        let fees = self.core.compliance.reserved_fees().filter_map(|it| Flow::of(&it));
+        for flow in refunds.chain(transfers).filter_map(Flow::of).chain(holds).chain(fees) {
             *sums.entry((flow.asset, Some(flow.payer))).or_default() += flow.amount;
         }
         sums

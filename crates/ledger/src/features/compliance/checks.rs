@@ -6,6 +6,7 @@
 //!
 //! A hold passes here as a payment, and its capture does not. A transfer passes on both its chains. A refund
 //! passes when it arrives, and its payee again when it has waited. Money that comes back is never tested.
+//! From version 9 on, captures and waiting refunds obey [`super::embargoes`].
 
 use std::slice::from_ref;
 
@@ -16,6 +17,7 @@ use tributary_chain::terms::{Purpose, Terms, approval_message};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, Amount, OutcomeCode, PaymentKind, PublicKey, RuleId, TimeMs};
 
+use super::embargoes::merchant_facts;
 use super::fees::DueFees;
 use super::profiles::Periods;
 use crate::execute::block::Block;
@@ -97,7 +99,9 @@ impl UserChain {
     ) -> Checked {
         let pending = core.terms.pending.get(payment.id.get());
         let payout = unproved_as_payout(payment, pending.is_some_and(|it| it.refund_of.is_some()));
-        self.payee_policies(token, core, time, payout.as_ref().unwrap_or(payment), payee)
+        let tested = payout.as_ref().unwrap_or(payment);
+        core.check_embargo(tested).map_err(|it| it.code)?;
+        self.payee_policies(token, core, time, tested, payee)
     }
 
     /// Applies the policies to the customer in the row `payee`, who receives the payment.
@@ -166,13 +170,17 @@ impl UserChain {
         let facts = Facts { tested, legs, amount, level, tags, today, month, balance };
         let can_receive = |merchant| self.fee_proxy(core, &legs[0], merchant).is_some();
         let ruling = Ruling::of(core.compliance.policies(), &facts, &can_receive);
+        let ruling = match ruling.fees.is_empty() {
+            true => ruling,
+            false => core.test_own_fee(&facts, &can_receive, ruling),
+        };
         let renewed = renewed.filter(|_| ruling.needs_totals);
         (ruling, renewed)
     }
 }
 
 impl Core {
-    /// Applies the policies to a payment on the HF chain. None applies to a paying issuer.
+    /// Applies the policies to a payment on the HF chain.
     #[inline]
     pub(crate) fn merchant_policies(
         &self,
@@ -188,22 +196,12 @@ impl Core {
         self.check_approvals(context, &ruling.approvals, time)
     }
 
-    /// Evaluates the policies for a paying merchant. The ruling is empty for any other payer.
+    /// Evaluates the policies for a paying merchant or issuer.
     pub(super) fn rule_on_merchant(&self, legs: &[Payment]) -> Ruling {
         if legs[0].debit.class() != AccountClass::Hf {
-            return Ruling::default();
+            return self.rule_on_issue(&legs[0]);
         }
-        let (tested, amount, none) = (Tested::Merchant, sum_of(legs), Amount::ZERO);
-        let facts = Facts {
-            tested,
-            legs,
-            amount,
-            level: 0,
-            tags: &[],
-            today: none,
-            month: none,
-            balance: none,
-        };
+        let facts = merchant_facts(legs, sum_of(legs));
         Ruling::of(self.compliance.policies(), &facts, &|_| false)
     }
 

@@ -1,9 +1,11 @@
 //! A fee is a further payment of the payer to a merchant, in the block that accepts its payment or hold.
+//! From version 9 on, that of a payment to another chain waits for the reply: see [`super::charges`].
 //!
 //! It has an id of its own, so its merchant sees, proves and refunds it like any payment.
 
 use tributary_chain::AccountStatus;
-use tributary_chain::policy::ruling::Ruling;
+use tributary_chain::policy::rule::Facts;
+use tributary_chain::policy::ruling::{Fee, Relief, Ruling};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, Domain, Link, OutcomeCode, PaymentId, PaymentKind, PaymentRecord, Receipt,
@@ -27,7 +29,19 @@ pub(super) struct DueFees {
     of: PaymentId,
     payer: u32,
     /// Each with the row of its proxy.
-    fees: Vec<(Payment, u32)>,
+    pub(super) fees: Vec<(Payment, u32)>,
+    /// The one that counts towards limits.
+    own: Option<Amount>,
+}
+
+impl DueFees {
+    /// Counts the own fee, and returns it. The payer's periods must be written first.
+    pub(super) fn count_own(&self, core: &mut Core) -> Amount {
+        if let Some(own) = self.own {
+            core.compliance.count_hold(core.accounts.row(self.payer).id, own);
+        }
+        self.own.unwrap_or_default()
+    }
 }
 
 impl UserChain {
@@ -36,8 +50,8 @@ impl UserChain {
         let number = self.proxies.find(merchant)?;
         let (proxy, fee) = (self.proxies.row(number), fee_of(of, 0, merchant, Amount::ZERO));
         let is_active = check_payee_is_active(&fee, core.governance.get().charter.as_ref()).is_ok();
-        (proxy.asset == of.asset && proxy.status == AccountStatus::Open && is_active)
-            .then_some(number)
+        let is_open = proxy.asset == of.asset && proxy.status == AccountStatus::Open;
+        (is_open && is_active && core.check_embargo(&fee).is_ok()).then_some(number)
     }
 
     pub(super) fn check_fees(
@@ -70,7 +84,7 @@ impl UserChain {
         ensure(late <= LATE_OUTCOMES_WITH_FEES_MAX + 1, OutcomeCode::LimitReached)?;
         let all: Vec<_> = legs.iter().chain(fees.iter().map(|(leg, _)| leg)).copied().collect();
         core.check_headroom(&all)?;
-        Ok(DueFees { of: payment.id, payer, fees })
+        Ok(DueFees { of: payment.id, payer, fees, own: core.own_fee(ruling).map(|it| it.amount) })
     }
 
     pub(super) fn book_fees(
@@ -80,6 +94,7 @@ impl UserChain {
         block: &mut Block,
         due: &DueFees,
     ) {
+        due.count_own(core);
         for (fee, proxy) in &due.fees {
             let permit = Permit::for_fee(token, core, block, fee, (due.payer, *proxy));
             let receipt = self.book(core, block, permit);
@@ -89,6 +104,43 @@ impl UserChain {
 }
 
 impl Core {
+    /// Applies the cluster's policies to the institution's own fee: as a payment, and as a part of the payment that
+    /// causes it. If they refuse either, the fee is waived. Otherwise it needs their approvals.
+    #[inline(never)]
+    pub(super) fn test_own_fee(
+        &self,
+        facts: &Facts<'_>,
+        can_receive: &dyn Fn(AccountId) -> bool,
+        mut ruling: Ruling,
+    ) -> Ruling {
+        let Some(Fee { merchant, amount, .. }) = self.own_fee(&ruling) else { return ruling };
+        let with_fee = |sum: Amount| Amount::new(sum.get().saturating_add(amount.get()));
+        let together = Facts {
+            amount: with_fee(facts.amount),
+            today: with_fee(facts.today),
+            month: with_fee(facts.month),
+            balance: facts.balance.checked_sub(ruling.fee_sum()).unwrap_or_default(),
+            ..*facts
+        };
+        let fee = [fee_of(&facts.legs[0], 0, merchant, amount)];
+        for tested in [Facts { legs: &fee, amount, ..together }, together] {
+            let mut found = Ruling::of(self.cluster_policies(), &tested, &|_| false);
+            if found.refusal.is_some() {
+                let policies = self.compliance.policies();
+                return Ruling::of_pay_out(policies, facts, can_receive, Relief::OwnFee);
+            }
+            found.approvals.retain(|it| !ruling.approvals.contains(it));
+            ruling.approvals.extend(found.approvals);
+        }
+        ruling
+    }
+
+    /// The fee of the payer's institution, if the cluster's policies bind it.
+    fn own_fee(&self, ruling: &Ruling) -> Option<Fee> {
+        let last = ruling.fees.last().filter(|_| self.rules.version.tests_all_movements)?;
+        self.cluster_policies().iter().all(|it| it.number != last.rule.policy).then_some(*last)
+    }
+
     /// Records a fee or a seizure as the next late outcome, and uses up its id.
     pub(super) fn record_added_leg(
         &mut self,
@@ -97,11 +149,14 @@ impl Core {
         link: Link,
         receipt: Receipt,
     ) {
-        let record = PaymentRecord::from(leg);
-        let content = Fingerprint::of_blake3(Domain::Terms.hash_value(&record)).of_further_legs();
+        let (record, content) = (PaymentRecord::from(leg), content_of_added_leg(leg));
         self.window.insert(leg.id, content, receipt.code, block.late_position(), None);
         block.record_late(record, Receipt { detail: link.to_detail(), ..receipt });
     }
+}
+
+pub(super) fn content_of_added_leg(leg: &Payment) -> Fingerprint {
+    Fingerprint::of_blake3(Domain::Terms.hash_value(&PaymentRecord::from(leg))).of_further_legs()
 }
 
 fn fee_of(payment: &Payment, number: u16, merchant: AccountId, amount: Amount) -> Payment {

@@ -3,6 +3,7 @@
 //! An account's debits and credits only grow. So a row has their values at the period's first tested payment, and
 //! the later payments of the day write nothing here. A hold counts although it debits nothing. A capture, a fee
 //! and a seizure debit, and do not count. Nor does money that comes back. Each of those shifts the stored values instead.
+//! From version 9 on, an institution's own fee counts as a hold does, and a refused transfer stops counting.
 
 use tributary_chain::AccountStatus;
 use tributary_chain::policy::profile::{Profile, ProfileChange, TAGS_MAX, day_of, month_of};
@@ -116,6 +117,22 @@ impl Compliance {
         self.shift(payer, |period| period.credits = period.credits.wrapping_add(amount.get()));
     }
 
+    /// The day and the month in whose totals a debit counts now.
+    pub(super) fn period_numbers(&self, payer: AccountId) -> Option<(u64, u64)> {
+        self.profiles.get(payer.get())?.periods.map(|it| (it.day.number, it.month.number))
+    }
+
+    /// The amount no longer counts in that day and month. A later period has never counted it.
+    pub(super) fn give_back(&mut self, payer: AccountId, (day, month): (u64, u64), amount: u128) {
+        let stored = self.profiles.get_mut(payer.get()).and_then(|row| row.periods.as_mut());
+        let Some(periods) = stored else { return };
+        for (period, counted) in [(&mut periods.day, day), (&mut periods.month, month)] {
+            if period.number == counted {
+                period.debits = period.debits.wrapping_add(amount);
+            }
+        }
+    }
+
     #[inline]
     fn shift(&mut self, account: AccountId, change: impl Fn(&mut Period)) {
         if self.profiles.get(account.get()).is_some_and(|row| row.periods.is_some())
@@ -151,7 +168,20 @@ impl Core {
     }
 
     pub(crate) fn are_profiles_consistent(&self) -> bool {
-        self.compliance.profiles.iter().all(|row| self.can_have(row))
+        let left = self.terms.giving.get().as_ref().and_then(|giving| giving.slots_that_left());
+        let follows = |row: &ProfileRow| left.is_some_and(|slots| slots.has_user(row.account));
+        self.compliance.profiles.iter().all(|row| self.can_have(row) || follows(row))
+    }
+
+    /// Removes the first profiles of slots that have left, and takes their weight from `room`.
+    pub(crate) fn take_profiles(&mut self, slots: SlotRange, room: &mut usize) -> Vec<ProfileRow> {
+        let table = &mut self.compliance.profiles;
+        let fitting = table.range(slots.user_ids()).map_while(|row| {
+            *room = room.checked_sub(row.weight())?;
+            Some(row.key())
+        });
+        let keys: Vec<_> = fitting.collect();
+        keys.into_iter().filter_map(|key| table.remove(key)).collect()
     }
 
     fn can_have(&self, row: &ProfileRow) -> bool {

@@ -82,6 +82,7 @@ pub struct AccountCompliance {
 }
 
 /// What counts towards an account's limits, at the time of the block.
+/// From version 9 of the rules on, that includes the fees of its institution's own policies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     pub paid_today: Amount,

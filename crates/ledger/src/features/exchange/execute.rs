@@ -122,7 +122,7 @@ impl UserChain {
         ensure(short.is_empty(), OutcomeCode::FloatTooLow)?;
         let has_room = |peer| {
             self.can_ask_for(core, peer, legs.len())
-                && self.transfers.count() + legs.len() <= IN_TRANSIT_WITH_EXCHANGES_MAX
+                && self.outcomes_in_transit(core) + legs.len() <= IN_TRANSIT_WITH_EXCHANGES_MAX
         };
         ensure(peer.is_none_or(has_room), OutcomeCode::LimitReached)
     }

@@ -122,6 +122,7 @@ impl UserChain {
             self.transfers.pop(source);
             core.decide_leg(block, leg, &end_to_end(first, last, first), receipt);
         }
+        self.end_charge(core, block, first, !matches!(end, LastLeg::Refused(_)));
         Ok(())
     }
 }

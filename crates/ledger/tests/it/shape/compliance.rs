@@ -1,5 +1,6 @@
 //! Policies and orders. The bank is the operator, and has the customers. The other institution has a café.
 
+mod charges;
 mod desk;
 mod exchanges;
 mod fees;

@@ -76,6 +76,7 @@ struct CustomerCompliance {
 }
 
 /// What counts towards its limits. Days and months are those of UTC.
+/// From protocol version 9, the paid totals include the fees of your own policies.
 #[derive(Serialize, ToSchema)]
 struct CustomerTotals {
     #[schema(value_type = String, pattern = "^[0-9]+$")]

@@ -26,15 +26,17 @@ const SIGNATURES_MAX: usize = 32;
 pub(crate) struct Passed {
     /// The customers under a rule that reads their counters.
     counted: Vec<AccountId>,
-    paid: Option<(AccountId, u128)>,
+    pub(super) paid: Option<(AccountId, u128)>,
     received: Option<(AccountId, u128)>,
-    fees: Vec<(Payment, PaymentId)>,
+    pub(super) fees: Vec<(Payment, PaymentId)>,
 }
 
 /// What the payer's rules say of a payment.
 pub(super) struct Ruling {
     pub(super) applying: Vec<Bound>,
     pub(super) fees: Vec<Payment>,
+    /// The part of the fees that counts as paid.
+    own_fee: u128,
     reads_totals: bool,
 }
 
@@ -80,10 +82,16 @@ impl Chain {
         let after = self.after_paying(payment.debit, sum_of(legs));
         let mut applying: Vec<_> =
             rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned().collect();
-        let fees = self.fees_of(legs, &rules, &after);
+        if payment.debit.class() == AccountClass::Issuer {
+            applying = self.rules_on_issue(payment);
+        }
+        let mut fees = self.fees_of(legs, &rules, &after);
+        let (own_fee, of_fee) =
+            self.test_own_fee(legs, &rules, &after, &mut fees).unwrap_or_default();
         let after = After { balance: after.balance.saturating_sub(sum_of(&fees)), ..after };
         applying.extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned());
-        Ruling { applying, fees, reads_totals: rules.iter().any(|it| reads_totals(&it.rule.when)) }
+        applying.extend(of_fee);
+        Ruling { applying, fees, own_fee, reads_totals: rules.iter().any(|it| reads_totals(&it.rule.when)) }
     }
 
     /// Checks the fees, and adds what follows for the payer to what has `passed` for the payee.
@@ -96,7 +104,7 @@ impl Chain {
     ) -> Result<Passed, Refused> {
         let Payment { id, debit, .. } = legs[0];
         self.check_fees(signed, legs, &ruling.fees)?;
-        passed.paid = Some((debit, sum_of(legs)));
+        passed.paid = Some((debit, sum_of(legs) + ruling.own_fee));
         passed.fees = ruling.fees.into_iter().map(|fee| (fee, id)).collect();
         passed.counted.extend(ruling.reads_totals.then_some(debit));
         Ok(passed)
@@ -104,6 +112,7 @@ impl Chain {
 
     pub(crate) fn check_waiting(&mut self, refund: &Payment) -> Result<Passed, Refused> {
         let tested = as_tested(refund, self.terms.names_payment(refund.id));
+        self.check_embargo(&tested).map_err(|it| it.code)?;
         self.check_payee(&tested, "policies: waiting refund refused")
     }
 
@@ -153,7 +162,7 @@ impl Chain {
         }
     }
 
-    fn after_paying(&self, id: AccountId, amount: u128) -> After {
+    pub(super) fn after_paying(&self, id: AccountId, amount: u128) -> After {
         let Some(account) = self.accounts.get(&id).filter(|_| id.class() == AccountClass::User)
         else {
             return After { amount, ..After::default() };
@@ -171,7 +180,7 @@ impl Chain {
 
     /// Of the cluster's rules and of the institution's, the first with a fee counts. If the legs of a split have
     /// different ones, the dearest of those that can be paid does.
-    fn fees_of(&mut self, legs: &[Payment], rules: &[Bound], after: &After) -> Vec<Payment> {
+    pub(super) fn fees_of(&mut self, legs: &[Payment], rules: &[Bound], after: &After) -> Vec<Payment> {
         let (first, mut fees) = (legs[0], Vec::new());
         for is_of_cluster in [true, false] {
             let own = rules.iter().filter(|it| it.is_of_cluster == is_of_cluster);
@@ -184,7 +193,9 @@ impl Chain {
             let (payable, waived): (Vec<_>, Vec<_>) = rates.partition(|rate| {
                 let (proxy, sponsor) =
                     (self.proxies.get(&rate.merchant), rate.merchant.institution());
+                let fee = Payment { kind: PaymentKind::Payment, credit: rate.merchant, ..first };
                 proxy.is_some_and(|it| (it.asset, it.status) == (first.asset, AccountStatus::Open))
+                    && self.check_embargo(&fee).is_ok()
                     && !self.governance.is_suspended(sponsor)
                     && self.governance.successor_of(sponsor).is_none()
             });
