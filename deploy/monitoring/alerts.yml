@@ -421,7 +421,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "After the restore, no window of {{ $labels.currency }} closes and no cover leaves."
-          description: "The agent must enter the wires since the backup again, and run `tributary clearing resume`."
+          description: "The agent must enter the wires since the backup again, and run `tributary clearing resume` with the bank's totals."
       - alert: TributaryBlocksMissing
         expr: >-
           max by (instance) (tributary_archive_missing_blocks) > 0

@@ -92,6 +92,7 @@ impl Channels {
     /// Follows added chains, validators and changed addresses. Never returns.
     pub(crate) async fn follow(mut self, mut file: TopologyFile) {
         let (log, mut poll) = (RefusalLog::default(), TopologyPoll::new(&self.links));
+        let mut has_empty_chain = false;
         loop {
             let known = (&self.genesis, file.version());
             if let Some(proof) = poll.poll(&mut self.links, self.topology.sources(), known) {
@@ -105,9 +106,15 @@ impl Channels {
                 self.topology = topology;
             }
             let named = self.topology.chains();
-            if named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id)) {
+            if has_empty_chain || named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id)) {
                 match self.added_chains().await {
-                    Ok(added) => added.into_iter().for_each(|chain| self.update(chain)),
+                    Ok((added, with_slots)) => {
+                        // Such a chain can still be given up.
+                        has_empty_chain = added.iter().any(|it| {
+                            it.status == ChainStatus::Active && !with_slots.contains(&it.id)
+                        });
+                        added.into_iter().for_each(|chain| self.update(chain));
+                    }
                     Err(reason) => log.problem("added chains", &reason),
                 }
                 self.publish();
@@ -116,19 +123,21 @@ impl Channels {
         }
     }
 
-    async fn added_chains(&self) -> Result<Vec<AddedChain>, String> {
+    /// Also returns the chains that have slots.
+    async fn added_chains(&self) -> Result<(Vec<AddedChain>, Vec<ChainId>), String> {
         let chain = self.genesis.hf_chain();
         let reply = self.chains[&chain].client.read_confirmed(&self.genesis, Query::Shape).await;
         if let NodeReply::Answer(answer) = reply.map_err(|error| error.to_string())?
             && let AnswerValue::Shape(Some(shape)) = answer.value
         {
-            return Ok(shape.added);
+            return Ok((shape.added, shape.routes.user_chains()));
         }
         Err("the topology names a chain that the HF chain does not know".to_owned())
     }
 
     fn update(&mut self, AddedChain { id, validators, status, .. }: AddedChain) {
-        if self.decided.contains(&id) {
+        let is_settled = self.decided.contains(&id) && status != ChainStatus::Cancelled;
+        if is_settled || self.genesis.chain(id).is_some() {
             return;
         }
         if status == ChainStatus::Cancelled {

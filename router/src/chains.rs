@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
@@ -17,6 +18,8 @@ use crate::chain_queues::ChainQueues;
 use crate::frontend::FrontEndHandler;
 use crate::leader;
 use crate::settings::{ProofSettings, RouterLimits};
+
+const CANCELLED_INTERVAL: Duration = Duration::from_secs(2);
 
 pub type Chains = BTreeMap<ChainId, Arc<ChainQueues>>;
 
@@ -99,5 +102,19 @@ impl ChainStarter {
         let follow = async move { Err::<(), Infallible>(leader::follow(chain).await) };
         self.supervisor.task(&format!("leader of chain {id}"), follow);
         self.chains.send_modify(|chains| drop(chains.insert(id, Arc::new(queues))));
+    }
+}
+
+/// Asks the HF chain for as long as the router has an added chain without slots.
+pub(crate) async fn follow_cancelled(
+    handler: Arc<FrontEndHandler>,
+    hf_chain: Arc<ChainClient>,
+) -> Infallible {
+    loop {
+        tokio::time::sleep(CANCELLED_INTERVAL).await;
+        let has_doubt = handler.queues.borrow().keys().any(|it| handler.routes.may_be_cancelled(*it));
+        if has_doubt {
+            handler.routes.learn_cancelled(&hf_chain).await;
+        }
     }
 }

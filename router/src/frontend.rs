@@ -27,7 +27,7 @@ use tributary_types::{ChainId, Hash, InstitutionId, PaymentRecord, Position};
 use tributary_wire::messages::{MessageError, MessageReply, MessageRequest};
 use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
-use tributary_wire::{decode, encode, released};
+use tributary_wire::{RefusalCause, decode, encode, released};
 
 use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
@@ -95,7 +95,7 @@ impl FrontEndHandler {
     }
 
     fn chains(&self) -> Vec<Arc<ChainClient>> {
-        self.queues.borrow().values().map(|it| Arc::clone(it.chain())).collect()
+        self.queues.borrow().values().map(|it| Arc::clone(it.chain())).filter(|it| !self.routes.is_cancelled(it.id())).collect()
     }
 
     fn needed_chains(&self) -> Vec<Arc<ChainClient>> {
@@ -209,6 +209,7 @@ impl FrontEndHandler {
                 Ok(RouterReply::KnownRules(self.ask_replicas(ask).await))
             }
             WholeRequest::Query { chain, chains, query } => {
+                self.refuse_if_cancelled(chain).await?;
                 let (queues, all) = (self.chain_queues(chain)?, || self.needed_chains());
                 let answer = rights::read(peer, queues.chain(), chains, query, all).await;
                 self.routes.learn_from(&answer).await;
@@ -258,6 +259,20 @@ impl FrontEndHandler {
         let mut answers = requests.join_all().await;
         answers.sort_by_key(|(chain, validator, _)| (*chain, *validator));
         answers
+    }
+
+    /// The refusal makes a front-end fetch the shape, and go on without this chain.
+    async fn refuse_if_cancelled(&self, chain: ChainId) -> Result<(), RouterError> {
+        // It may have left the topology before this router started.
+        if self.routes.may_be_cancelled(chain) && self.chain_queues(chain).is_err() {
+            let hf_queues = self.chain_queues(self.hf_chain)?;
+            Box::pin(self.routes.learn_cancelled(hf_queues.chain())).await;
+        }
+        if self.routes.is_cancelled(chain) {
+            let cause = RefusalCause::Outdated(format!("chain {chain} was cancelled"));
+            return Err(RouterError::RefusedFor(cause));
+        }
+        Ok(())
     }
 
     fn chain_queues(&self, chain: ChainId) -> Result<Arc<ChainQueues>, RouterError> {

@@ -25,7 +25,7 @@ use tributary_types::{ChainId, InstitutionId, SigningKey};
 
 use crate::admission::AdmissionControl;
 use crate::batch_queue::Signer;
-use crate::chains::{ChainStarter, Chains};
+use crate::chains::{ChainStarter, Chains, follow_cancelled};
 use crate::features::messages::Messages;
 use crate::frontend::FrontEndHandler;
 use crate::metric::RequestMetrics;
@@ -156,6 +156,8 @@ impl Router {
             let follow_key = Arc::clone(key).follow(Arc::clone(&hf_client));
             supervisor.task("signing key", async { Err::<(), Infallible>(follow_key.await) });
         }
+        let cancelled = follow_cancelled(Arc::clone(&handler), Arc::clone(&hf_client));
+        supervisor.task("cancelled chains", async { Err::<(), Infallible>(cancelled.await) });
         let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);
         if let Some(file) = topology_file {
             supervisor

@@ -11,6 +11,7 @@
 //! Only one task asks ([`follow`]). So at most one such request is under way, and at most one is
 //! sent in [`REFRESH_INTERVAL_MS`], whatever chains and front-ends send.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tributary_ledger::genesis::Genesis;
 use tributary_ledger::proof::{RoutesError, RoutesProof};
+use tributary_ledger::shape::ChainStatus;
 use tributary_routing::RouteTable;
 use tributary_transport::RefusalLog;
 use tributary_types::ChainId;
@@ -41,6 +43,8 @@ pub struct Routes {
     in_use: watch::Sender<Arc<TrustedTable>>,
     /// Highest version that a chain has reported.
     reported_version: watch::Sender<u64>,
+    /// The chains that the HF chain has proved to be cancelled.
+    cancelled: watch::Sender<BTreeSet<ChainId>>,
 }
 
 /// A route table, and why the router trusts it.
@@ -77,7 +81,7 @@ impl Routes {
     pub fn new(genesis: Genesis) -> Self {
         let version = genesis.routes.version();
         let in_use = watch::Sender::new(Arc::new(TrustedTable::Genesis(genesis.routes.clone())));
-        Self { genesis, in_use, reported_version: watch::Sender::new(version) }
+        Self { genesis, in_use, reported_version: watch::Sender::new(version), cancelled: watch::Sender::default() }
     }
 
     pub(crate) const fn genesis(&self) -> &Genesis {
@@ -88,6 +92,34 @@ impl Routes {
     pub fn needs(&self, chain: ChainId) -> bool {
         self.genesis.chain(chain).is_some()
             || self.in_use().table().user_ranges().iter().any(|range| range.chain == chain)
+    }
+
+    pub(crate) fn is_cancelled(&self, chain: ChainId) -> bool {
+        self.cancelled.borrow().contains(&chain)
+    }
+
+    /// Whether this chain could have been cancelled without the router's knowledge.
+    pub(crate) fn may_be_cancelled(&self, chain: ChainId) -> bool {
+        !self.needs(chain) && !self.is_cancelled(chain)
+    }
+
+    /// Without a valid proof nothing changes.
+    pub(crate) async fn learn_cancelled(&self, hf_chain: &ChainClient) {
+        let mut proof = match hf_chain.read(Query::ProveShape).await.map(|answer| answer.value) {
+            Ok(AnswerValue::ShapeProof(Some(proof))) => proof,
+            other => {
+                tracing::debug!(error = ?other.err(), "no proof of the added chains");
+                return;
+            }
+        };
+        proof.routes = *self.with_successions(Box::new(proof.routes.clone()), hf_chain).await;
+        match proof.verify(&self.genesis) {
+            Ok(proved) => {
+                let found = proved.added.iter().filter(|it| it.status == ChainStatus::Cancelled);
+                self.cancelled.send_modify(|known| known.extend(found.map(|it| it.id)));
+            }
+            Err(error) => tracing::warn!(%error, "the proof of the added chains is invalid"),
+        }
     }
 
     /// The table in use.

@@ -91,10 +91,13 @@ pub enum ChainCommand {
     ///
     /// The chain needs protocol version 8 and exactly four validators, which all run.
     Engine(engine::EngineArguments),
-    /// Give up a chain that is still joining.
+    /// Give up a chain that is still joining, or a lost one that never had accounts.
     Cancel {
         /// Its id.
         chain: ChainId,
+        /// The chain is active, and has lost its quorum for good. It needs protocol version 9.
+        #[arg(long)]
+        lost: bool,
     },
     /// Show the slots of every chain.
     Slots,
@@ -128,7 +131,7 @@ async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Form
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
         ChainCommand::Balance(it) => return balance::run(client, root, &it, format).await,
         ChainCommand::Engine(it) => return engine::run(client, root, &it, format).await,
-        ChainCommand::Cancel { chain } => return add::cancel(client, root, chain).await,
+        ChainCommand::Cancel { chain, lost } => return add::cancel(client, root, chain, lost).await,
         ChainCommand::Slots => return moves::show_slots(client, format).await,
         ChainCommand::Birth { file } => {
             let written = std::fs::write(&file, add::birth(client).await?);

@@ -78,7 +78,9 @@ enum ClearingCommand {
     #[command(flatten)]
     Wire(WireCommand),
     /// As the agent: declare that all wires which a restore has lost are entered again.
-    Resume,
+    ///
+    /// Give the totals of your bank's statement, so that an omitted wire is found.
+    Resume(wires::Totals),
     #[command(flatten)]
     Decide(Decision),
     /// Add up what institutions paid each other before the chains counted, and enter that once.
@@ -116,7 +118,7 @@ pub async fn run(root: &Path, arguments: ClearingArguments, format: Format) -> R
         }
         ClearingCommand::Wire(command) => wires::confirm(it, command).await,
         ClearingCommand::Opening(arguments) => opening::run(it, root, &arguments).await,
-        ClearingCommand::Resume => wires::resume(it).await,
+        ClearingCommand::Resume(totals) => wires::resume(it, totals).await,
         ClearingCommand::Decide(decision) => decide::run(it, root, decision).await,
     }
 }

@@ -16,13 +16,14 @@
 //! Ids stay where they were used: the receiver asks about each id that is old
 //! enough to have been used before ([`former_owners`], [`ownership`]).
 //!
-//! [`placement`] rules choose the slots of new accounts.
+//! [`placement`] rules choose the slots of new accounts. A chain that never had any can be [`lost`].
 
 mod accounts;
 mod copy;
 pub(crate) mod former_owners;
 mod give;
 mod joining;
+mod lost;
 mod operator_orders;
 mod ownership;
 mod placement;
@@ -37,6 +38,7 @@ use tributary_types::{AccountClass, AccountId, ChainId};
 
 pub(crate) use self::copy::Giving;
 pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
+pub(crate) use self::lost::LostChains;
 pub(crate) use self::ownership::Item;
 pub(crate) use self::slot_rows::{OnMove, ROW_BYTES_MAX, ROWS_COUNTED_MAX, SlotRow, of_payers};
 pub(crate) use self::state::{ShapeHashes, ShapeState};
@@ -81,10 +83,11 @@ impl Ledger {
             && self.core.owner_of(account) != self.chain()
     }
 
-    /// Whether this is the HF chain, and `peer` is joining or cancelled.
+    /// Whether `peer` is joining or cancelled. A user chain knows only those that were lost.
     #[must_use]
     pub fn is_inactive(&self, peer: ChainId) -> bool {
         matches!(self.chain_state, ChainState::Hf(_))
             && self.core.shape.status(peer).is_some_and(|status| status != ChainStatus::Active)
+            || self.core.lost.get().given_up.contains(&peer)
     }
 }

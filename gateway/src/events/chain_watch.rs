@@ -64,7 +64,9 @@ impl ChainWatch {
     pub async fn read_all(&self, client: &Client) -> bool {
         let client = client.with_deadline(CHAIN_ANSWER_TIME_MAX);
         let reads = client.chain_ids().into_iter().map(|chain| self.read(&client, chain));
-        join_all(reads).await.into_iter().all(|has_events| has_events)
+        let (results, active) = (join_all(reads).await, client.chain_ids());
+        self.lock().retain(|chain, _| active.contains(chain));
+        results.into_iter().all(|has_events| has_events)
     }
 
     async fn read(&self, client: &Client, chain: ChainId) -> bool {

@@ -110,10 +110,10 @@ impl Sampler {
     }
 }
 
-/// The joins and moves. It also makes the client learn of a chain that has joined.
+/// The joins and moves. It also makes the client learn of a chain that has joined or is lost.
 async fn shape(client: &Client) -> Option<Vec<Progress>> {
     let shape = client.admin().shape().await.ok()??.value;
-    if progress::active_chains(client, &shape).len() > client.chain_ids().len() {
+    if progress::active_chains(client, &shape) != client.chain_ids() {
         client.admin().prove_shape().await.ok()?;
     }
     Some(progress::of_shape(&shape))

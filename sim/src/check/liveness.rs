@@ -45,6 +45,7 @@ pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
         .or_else(|| not_switched(cluster.context))
         .or_else(|| unreleased(cluster.context))
         .or_else(|| growing(cluster.context))
+        .or_else(|| refusing_readers(cluster.context))
         .or_else(|| cluster.context.checks.clearing.as_ref()?.under_way(cluster.context))
 }
 
@@ -55,8 +56,15 @@ fn growing(context: &Context) -> Option<String> {
         .then(|| format!("the shape still changes: {joining:?}, {moves:?}, {step:?}"))
 }
 
+/// Finds a chain that wants its readers to know more active chains than there are.
+fn refusing_readers(context: &Context) -> Option<String> {
+    let active = || context.checks.predicted.ledgers().iter().filter(|it| context.is_active(*it.0));
+    let (chain, _) = active().find(|it| it.1.chains_needed() > active().count() as u64)?;
+    Some(format!("chain {chain} still counts a lost chain"))
+}
+
 fn changing_validators(context: &Context) -> Option<String> {
-    context.rosters.iter().find_map(|(chain, roster)| {
+    context.rosters.iter().filter(|it| !context.is_abandoned(*it.0)).find_map(|(chain, roster)| {
         let (Validators { numbers, change, .. }, placed) =
             (&roster.now, context.cluster.placed(*chain));
         (change.is_some() || numbers != placed).then(|| {

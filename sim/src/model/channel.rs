@@ -107,6 +107,7 @@ impl Chain {
         let signers = sets.last().or(own.sets.last())?;
         let genuine = leaf.peer == self.id
             && !self.governance.cancelled.contains(&source.id)
+            && !self.plan.given_up.contains(&source.id)
             && (self.version().has_shape || !needs_shape)
             && is_certified(&self.rules.cluster, &delivery.header, &delivery.certificate, signers)
             && channels_root(&delivery.channels) == delivery.header.channels_root

@@ -4,6 +4,7 @@
 use tributary_chain::Action;
 use tributary_chain::operation::{AssetEntry, RegistryChange};
 use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
+use tributary_ledger::rules_version::RULES_WITH_RECOVERY;
 use tributary_ledger::shape::{ChainStatus, Move, ShapeView};
 use tributary_routing::plan;
 use tributary_types::{AssetId, ChainId, Slot, SlotRange};
@@ -89,6 +90,9 @@ impl Workload {
                 return Some(ShapeChange::AddChain(NewChain { id, validators }));
             }
             (6, .., Some(chain)) => return Some(ShapeChange::CancelChain(chain)),
+            (6 | 7, .., None) if context.archive.version(context.cluster.hf) >= RULES_WITH_RECOVERY => {
+                return Some(ShapeChange::CancelChain(self.prng.pick(&shape.added)?.id));
+            }
             (7, .., Some(chain)) => (self.some_slots(chain)?, "growth: move completed"),
             (8..11, _, Some(number), _) => return Some(ShapeChange::PauseMove(number)),
             (11..13, _, Some(number), _) => return Some(ShapeChange::AbortMove(number)),

@@ -1,6 +1,7 @@
 //! An operator replaces validators while a cluster runs.
 
 use super::*;
+use crate::backup::Vault;
 
 /// Kills a node, which cannot start again.
 fn lose(cluster: &Cluster, node: &str) {
@@ -87,10 +88,13 @@ fn cluster_up_does_not_wait_for_a_node_that_leaves_meanwhile() {
     assert!(output.status.success(), "{}", text(&output.stderr));
 }
 
-#[test]
-fn the_cluster_changes_while_another_chain_is_down() {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cluster_changes_while_another_chain_is_down_and_then_gives_it_up() {
     let cluster = Cluster::up(SMALL);
     cluster.says("chain add", 0, &[]);
+    cluster.says("chain cancel 4 --lost", 1, &["still answers"]);
+    let earlier = cluster.client().await;
+    earlier.admin().prove_shape().await.unwrap();
     lose(&cluster, "shard-4-1");
     for line in ["placement add --slots 7 --dry-run", "chain move --slots 7 --to 2", "chain add"] {
         cluster.says(line, 0, &[]);
@@ -99,6 +103,15 @@ fn the_cluster_changes_while_another_chain_is_down() {
     wait_until("the new validator votes", WAIT, || {
         cluster.json(&["validator", "list", "--chain", "1"])[0]["validator"] == 1
     });
+
+    cluster.says("chain cancel 4", 1, &["give --lost"]);
+    cluster.says("chain cancel 4 --lost", 0, &["Chain 4 is cancelled"]);
+    earlier.event_cursor(None, None).await.unwrap();
+    assert_eq!(Vec::from_iter(earlier.chain_ids().iter().map(|it| it.get())), [1, 2, 3, 5]);
+    cluster.says("books", 0, &["4 chains balance"]);
+    let vault = Vault::new(&cluster);
+    vault.create(&cluster);
+    cluster.says(&vault.line("verify", "backup"), 0, &[]);
 }
 
 #[test]

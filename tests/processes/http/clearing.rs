@@ -271,4 +271,5 @@ fn a_restore_ends_the_cursors_of_clearing_and_no_id_names_two_events() {
     wait_until("the finding", WAIT, || {
         cluster.run(&["status", "--wait", "60"]).contains("must enter the wires")
     });
+    cluster.says("clearing resume", 0, &["not compared with the bank's totals"]);
 }

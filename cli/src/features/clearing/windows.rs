@@ -118,7 +118,7 @@ pub(super) async fn list(context: &ClearingContext, limit: u32) -> Result<()> {
     print(context.format, &rows(context, &asset, &reports), &documents)
 }
 
-fn outcome<T>(result: Result<T, WindowError>) -> Result<T> {
+pub(super) fn outcome<T>(result: Result<T, WindowError>) -> Result<T> {
     match result {
         Err(WindowError::Order(error)) => definite(Err(error)),
         Err(WindowError::Read(error)) => Err(error)

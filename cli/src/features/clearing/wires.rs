@@ -1,17 +1,18 @@
 //! The agent confirms wires, and every member reads its own in the log.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
-use tributary_client::{AmountText, ClearingEvent, Wire, WireKey, WirePurpose};
+use tributary_client::{AmountText, BankTotals, ClearingEvent, TimeMs, WindowError, Wire, WireKey, WirePurpose};
 use tributary_reports::clearing::{event_words, wire_words};
 
 use super::context::{ClearingContext, amount_in};
 use super::decide::show_scheme;
+use super::windows::outcome;
 use crate::commands::definite;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print, print_line};
-use crate::times::iso;
+use crate::times::{iso, parse_time};
 
 #[derive(Debug, Subcommand)]
 pub enum WireCommand {
@@ -64,6 +65,22 @@ pub struct WireArguments {
     key: WireKey,
 }
 
+#[derive(Debug, Args)]
+pub struct Totals {
+    /// The start of the statement, before the backup: 2026-03-01T00:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = parse_time, requires_all = ["paid_in", "paid_out", "last_window"])]
+    since: Option<TimeMs>,
+    /// All that members have wired you since then.
+    #[arg(long, value_name = "AMOUNT", requires = "since")]
+    paid_in: Option<AmountText>,
+    /// All that you have wired members since then, or have ordered.
+    #[arg(long, value_name = "AMOUNT", requires = "since")]
+    paid_out: Option<AmountText>,
+    /// The last window that was closed before the restore, or 0.
+    #[arg(long, value_name = "N", requires = "since")]
+    last_window: Option<u64>,
+}
+
 pub(super) async fn confirm(context: &ClearingContext, command: WireCommand) -> Result<()> {
     let (clearing, asset) = (context.client.clearing(), context.scheme().await?.asset);
     let amount =
@@ -104,14 +121,37 @@ pub(super) async fn confirm(context: &ClearingContext, command: WireCommand) -> 
     print(context.format, &rows, &document)
 }
 
-pub(super) async fn resume(context: &ClearingContext) -> Result<()> {
+pub(super) async fn resume(context: &ClearingContext, totals: Totals) -> Result<()> {
     let (clearing, scheme) = (context.client.clearing(), context.scheme().await?);
-    match clearing.awaited_wires(&scheme).await? {
-        Some(epoch) => {
-            definite(clearing.resume(scheme.asset.id, epoch).await)?;
-            tell("Windows can close and cover can leave again.");
+    let Some(epoch) = clearing.awaited_wires(&scheme).await? else {
+        tell("No restore waits for wires, so nothing has changed.");
+        return show_scheme(context, &scheme.asset).await;
+    };
+    let was_paused = clearing.is_paused(&scheme).await?;
+    if let (Some(since), Some(paid_in), Some(paid_out), Some(last_window)) =
+        (totals.since, totals.paid_in, totals.paid_out, totals.last_window)
+    {
+        let (paid_in, paid_out) =
+            (amount_in(&paid_in, &scheme.asset)?, amount_in(&paid_out, &scheme.asset)?);
+        let bank = BankTotals { since, paid_in, paid_out, last_window };
+        match clearing.reconcile(&scheme, bank).await {
+            Err(error @ WindowError::TotalsTooLate(latest)) => {
+                bail!("{error}: give those since a time before {}", iso(latest))
+            }
+            result => outcome(result)?,
         }
-        None => tell("No restore waits for wires, so nothing has changed."),
+    } else {
+        ensure!(
+            !clearing.needs_totals(&scheme).await?,
+            "the restore has lost wires, and an omitted one would be wired twice. Give the totals of \
+             your bank's statement by --since, --paid-in, --paid-out and --last-window"
+        );
+        definite(clearing.resume(scheme.asset.id, epoch).await)?;
+        tell("The wires were not compared with the bank's totals.");
+    }
+    tell("Windows can close and cover can leave again.");
+    if was_paused {
+        tell("Members can pay each other as soon as removed cover is recalled from the chains.");
     }
     show_scheme(context, &scheme.asset).await
 }

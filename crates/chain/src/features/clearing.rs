@@ -91,6 +91,9 @@ pub enum AgentStep {
     Schedule(Option<Schedule>),
     /// All wires since the backup are entered again. It names the epoch that the restore began.
     Resume(ShortId),
+    /// The restore that began this epoch has lost the windows up to this number. They close without
+    /// lines, so that no number is wired twice.
+    CloseLost((ShortId, u64)),
 }
 canonical_enum!(AgentStep, "agent's step", {
     1 => Confirm(Wire),
@@ -98,6 +101,7 @@ canonical_enum!(AgentStep, "agent's step", {
     3 => Release((u64, InstitutionId)),
     4 => Schedule(Option<Schedule>),
     5 => Resume(ShortId),
+    6 => CloseLost((ShortId, u64)),
 });
 
 /// Money that moves outside the ledger, between a member and the agent.

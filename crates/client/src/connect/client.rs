@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tributary_decisions::sdk::headroom::OnNoHeadroom;
+use tributary_ledger::shape::ChainStatus;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::{PlacementRule, RouteTable};
 use tributary_types::{AccountId, BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
@@ -305,8 +306,18 @@ impl Client {
                 }
             };
             let reply = self.shared.routers.ask_until_answered(&request, deadline).await;
-            if let (Err(AskError::Moved(_)), Some(pinned)) = (&reply, &self.pinned) {
+            if let (Err(AskError::Moved(_)), Some(pinned)) = (&reply, &self.pinned)
+                && shape.status(chain) != Some(ChainStatus::Cancelled)
+            {
                 pinned.is_outdated.store(true, Ordering::Relaxed);
+            }
+            // An older router does not say that a chain was given up. The next call then leaves it out.
+            if matches!(reply, Err(AskError::Unreachable { .. }))
+                && shape.status(chain) == Some(ChainStatus::Active)
+                && !shape.routes.user_chains().contains(&chain)
+            {
+                // The first error is the one to report.
+                _ = Box::pin(self.with_deadline(self.hf_wait()).learn_added_chains()).await;
             }
             match reply? {
                 RouterReply::Answer(answer) if answer.chain == chain => Ok(Ok(*answer)),

@@ -48,6 +48,11 @@ impl KnownShape {
         Self { has_moves: proof.is_some() && routes != genesis.routes, routes, chains, proof }
     }
 
+    /// `None` unless it is known as an added chain.
+    pub(crate) fn status(&self, chain: ChainId) -> Option<ChainStatus> {
+        self.proof.as_ref()?.added.iter().find(|it| it.id == chain).map(|it| it.status)
+    }
+
     pub(crate) fn height(&self) -> Option<BlockHeight> {
         self.proof.as_ref().map(|proof| proof.routes.header.height)
     }

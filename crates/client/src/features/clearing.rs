@@ -4,10 +4,12 @@ mod agent;
 mod opening;
 mod read;
 pub(crate) mod reasons;
+mod reconcile;
 
 pub use self::agent::{ClosedWindow, WindowError};
 pub use self::opening::{OpeningError, Uncounted, UncountedSum};
 pub use self::read::Positions;
+pub use self::reconcile::BankTotals;
 
 use crate::Client;
 

@@ -11,12 +11,14 @@
 //! Chains send their counts to the HF chain ([`reporting`], [`house`]). That chain spreads the headroom
 //! again ([`shares`]), and keeps the rest as its own share. It also takes the decisions of the members
 //! ([`schemes`]) and of the agent ([`wires`], [`windows`]), and writes them into a [`journal`].
+//! A restore begins a [`pause`].
 //!
 //! The supply of an asset with one issuer is spread in the same way. Issuing takes from it.
 
 mod counting;
 mod house;
 mod journal;
+mod pause;
 pub(crate) mod proof;
 mod read;
 mod reporting;

@@ -21,6 +21,13 @@ impl HfChain {
     ) -> Result<(), Refusal> {
         match change {
             ShapeChange::AddChain(new) => self.add_chain(core, new, time),
+            ShapeChange::CancelChain(chain) if core.lost.get().given_up.contains(chain) => Ok(()),
+            ShapeChange::CancelChain(chain)
+                if core.rules.version.cancels_lost_chains
+                    && core.shape.status(*chain) == Some(ChainStatus::Active) =>
+            {
+                self.give_up(core, *chain)
+            }
             ShapeChange::CancelChain(chain) => core.cancel_chain(*chain),
             ShapeChange::MoveSlots(order) => core.order_move(order, time),
             ShapeChange::AddPlacement(rule) => core.add_placement(rule),

@@ -67,6 +67,8 @@ impl UserChain {
             | ShapeMessage::CharterTaken(_)
             | ShapeMessage::Scheme(_)
             | ShapeMessage::Shares(_)
+            | ShapeMessage::GivenUp(_)
+            | ShapeMessage::Paused(_)
             | ShapeMessage::Compliance(_)
             | ShapeMessage::Positions(_)
             | ShapeMessage::Expect(_)
@@ -97,6 +99,8 @@ impl UserChain {
             ShapeMessage::Scheme(notice) => core.learn_scheme(notice, block)?,
             ShapeMessage::Compliance(notice) => core.learn_compliance(notice, block)?,
             ShapeMessage::Shares(orders) => core.change_shares(orders)?,
+            ShapeMessage::GivenUp(notice) => core.learn_given_up(notice)?,
+            ShapeMessage::Paused((epoch, assets)) => core.learn_pause(epoch, assets),
             ShapeMessage::Placement(entry) => core.learn_placement(entry)?,
             ShapeMessage::Routes(routes) => self.learn_routes(core, block, &routes),
             ShapeMessage::Expect((group, routes)) if group.slots.chain == own => {

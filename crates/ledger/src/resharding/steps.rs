@@ -21,6 +21,7 @@ impl HfChain {
     /// Runs after the body of every block.
     pub(crate) fn end_block(&self, core: &mut Core, time: TimeMs) {
         self.inform_joining_chains(core);
+        core.send_given_up();
         core.drop_finished_moves();
         core.start_step(time);
         core.order_hand_over();
@@ -40,13 +41,17 @@ impl Core {
                 .all(|chain| self.is_active(chain) && self.channels.can_send_request(chain));
             let (number, assets) = (plan.steps_started + 1, self.registry.get().assets().len());
             let rows_wanted = order.accounts_per_second.min(GROUP_ROWS_WANTED);
-            let inactive =
-                self.shape.added.get().iter().filter(|it| it.status != ChainStatus::Active);
-            let chains = (1 + self.rules.user_chains.len() - inactive.count()) as u64;
+            let chains = self.active_count();
             let group = Group { number, giver, slots, rows_wanted, assets: assets as u64, chains };
             can_start.then_some((order, group))
         });
         groups.min_by_key(|(order, _)| order.not_before)
+    }
+
+    /// How many chains a reader knows, with the HF chain.
+    pub(super) fn active_count(&self) -> u64 {
+        let inactive = self.shape.added.get().iter().filter(|it| it.status != ChainStatus::Active);
+        (1 + self.rules.user_chains.len() - inactive.count()) as u64
     }
 
     /// Not during a step, which may still take slots away from their target.
@@ -75,6 +80,7 @@ impl Core {
             self.shape.plan.change().step = Some(Step { phase: Phase::Ordered, ..step });
             let give = ShapeMessage::Give((group, self.rules.routes.clone()));
             self.channels.send(group.giver, give.into());
+            self.note_used(group.slots.chain);
         }
     }
 

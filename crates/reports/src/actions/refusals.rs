@@ -105,6 +105,7 @@ pub async fn refusal_of_scheme(
         (Backing::Issuer((_, most)), PaymentKind::Issue) => {
             Balance::of(scheme.issued, scheme.redeemed) > Balance::of(most, amount)
         }
+        (Backing::Agent(_), _) if !owed.is_zero() && client.clearing().is_paused(&scheme).await? => true,
         (Backing::Agent(_), _) if !owed.is_zero() && client.access().covers(debit) => {
             owed > headroom_of(client, asset, debit.institution()).await?.level.headroom
         }

@@ -31,9 +31,12 @@ pub async fn of_scheme(
     let Some(agent) = scheme.backing.agent().map(|it| names.name(it)) else { return Ok(findings) };
     let positions = format!("tributary clearing positions --currency {code}");
     if client.clearing().awaited_wires(scheme).await?.is_some() {
+        let is_paused = client.clearing().is_paused(scheme).await?;
+        let pause = if is_paused { " Until then, members cannot pay each other." } else { "" };
         let text = format!(
             "the cluster was restored, so no window of {code} closes and no cover leaves. The agent \
-             {agent} must enter the wires since the backup again, and then run `tributary clearing resume`."
+             {agent} must enter the wires since the backup again, and then run `tributary clearing resume \
+             --since TIME --paid-in AMOUNT --paid-out AMOUNT --last-window N`.{pause}"
         );
         findings.push(Finding::warning(format!("wires {code}"), text));
     }

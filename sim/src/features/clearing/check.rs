@@ -121,6 +121,7 @@ impl ClearingChecks {
             books.is_covered |= scheme.covered_since.is_some();
             books.check_new_window(&scheme, ledger, &self.payments)?;
             books.compare(scheme.asset.id, ledger)?;
+            books.check_recall(scheme.asset.id, ledger)?;
         }
         self.books.iter().try_for_each(|(asset, books)| self.check_limits(*asset, books, tally))
     }

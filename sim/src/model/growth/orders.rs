@@ -1,6 +1,6 @@
 //! The operator's orders to the HF chain: chains, and moves of slots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::ValidatorSet;
 use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
@@ -14,7 +14,7 @@ use crate::model::difference::Difference;
 
 const MOVES_MAX: usize = 64;
 
-/// Empty on a user chain.
+/// A user chain has only `given_up`.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
     added: BTreeMap<ChainId, (ValidatorSet, Status)>,
@@ -23,6 +23,12 @@ pub struct Plan {
     moves_ordered: u64,
     /// Whether a group was moving after the last block.
     had_step: bool,
+    /// The chains that have had slots.
+    used: BTreeSet<ChainId>,
+    /// Those that the ledger may count as used too: added under older rules, or promised a group.
+    pub(super) doubtful: BTreeSet<ChainId>,
+    /// Those that were cancelled while they were active.
+    pub given_up: Vec<ChainId>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,9 +80,8 @@ impl Chain {
             ShapeChange::AddPlacement(rule) => return self.add_placement(rule),
             ShapeChange::EndPlacement(number) => return self.end_placement(*number),
             ShapeChange::CancelChain(chain) => match plan.added.get(chain) {
-                None | Some((_, Status::Active)) => {
-                    return Err(OutcomeCode::RegistryConflict.into());
-                }
+                None => return Err(OutcomeCode::RegistryConflict.into()),
+                Some((_, Status::Active)) => return self.give_up(*chain),
                 Some((_, Status::Cancelled)) => {}
                 Some((_, Status::Joining)) => {
                     self.announce_cancelled(*chain)?;
@@ -96,6 +101,30 @@ impl Chain {
         Ok(())
     }
 
+    fn give_up(&mut self, chain: ChainId) -> Result<(), Refused> {
+        use OutcomeCode::{RegistryConflict, StatusConflict};
+        let is_used = |it: ChainId, code| {
+            self.plan.used.contains(&it)
+                || self.plan.doubtful.contains(&it) && self.block.is_chosen(code)
+        };
+        if !self.version().cancels_lost_chains || is_used(chain, RegistryConflict) {
+            return Err(RegistryConflict.into());
+        }
+        let is_behind = |it: &ChainId| {
+            self.plan.is_active(*it) && is_used(*it, StatusConflict) && self.peer_rules(*it) < 9
+        };
+        if self.channels.keys().any(is_behind) || self.is_refused_for_step(StatusConflict) {
+            return Err(StatusConflict.into());
+        }
+        self.plan.moves.values_mut().for_each(|ranges| ranges.retain(|it| it.chain != chain));
+        self.plan.added.entry(chain).and_modify(|it| it.1 = Status::Cancelled);
+        self.plan.given_up.push(chain);
+        self.governance.unconfirmed.remove(&chain);
+        self.take_shares_back(chain);
+        self.block.seen.push("growth: lost chain given up");
+        Ok(())
+    }
+
     fn add_chain(&mut self, NewChain { id, validators }: &NewChain) -> Result<(), Refused> {
         let known = self.plan.added.get(id);
         if known.is_some_and(|(set, status)| set == validators && *status != Status::Cancelled) {
@@ -112,6 +141,9 @@ impl Chain {
         }
         self.announce(&Sent::from(Note::Chain(*id, validators.clone())))?;
         self.plan.added.insert(*id, (validators.clone(), Status::Joining));
+        if !self.version().cancels_lost_chains {
+            self.plan.doubtful.insert(*id);
+        }
         self.add_peer(*id, validators);
         if self.governance.charter.is_some() {
             self.governance.unconfirmed.insert(*id, validators.hash());
@@ -152,6 +184,7 @@ impl Chain {
     pub(in crate::model) fn end_moves(&mut self, choices: &Choices) -> Result<(), Difference> {
         self.shape.routes = choices.routes.clone();
         self.plan.had_step = choices.has_step;
+        self.plan.used.extend(choices.routes.user_chains());
         let is_ended = |number: &u64, _: &mut _| !choices.open_moves.contains(number);
         let ended: Vec<_> = self.plan.moves.extract_if(.., is_ended).collect();
         for range in ended.iter().flat_map(|(_, ranges)| ranges) {

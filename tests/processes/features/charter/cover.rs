@@ -61,23 +61,28 @@ fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
     for line in ["clearing close", "clearing cover bravo --remove 1.00 --key w2"] {
         alpha.says(line, 1, &["enter the wires since the backup"]);
     }
+    let totals = "--paid-in 1250.00 --paid-out 300.00 --last-window 2";
+    let resume = |year: u16| format!("clearing resume --since {year}-01-01T00:00:00Z {totals}");
+    alpha.says(&resume(2020), 1, &["more was paid in than the ledger has"]);
+    alpha.says(&resume(2200), 1, &["begin too late"]);
     alpha.says("clearing carry bravo --paid-in 450.00 --key w1", 0, &[]);
     alpha.says("clearing carry bravo --paid-in 450.00 --key w1", 0, &["nothing has changed"]);
     alpha.says("clearing windows 1 --output pacs.009", 1, &["may have been wired already"]);
-    alpha.says("clearing resume", 0, &[]);
+    alpha.says("clearing resume", 1, &["--last-window"]);
+    alpha.says(&resume(2020), 0, &["Members can pay each other"]);
     alpha.says("clearing schedule --every 1s", 0, &["The next window closes"]);
     wait_until("the clock closes a window", LIMIT, || {
-        bravo.json("clearing windows")[0]["window"] == 2
+        bravo.json("clearing windows")[0]["window"] == 3
     });
     alpha.says(
-        "clearing windows 2 --output pacs.009",
+        "clearing windows 3 --output pacs.009",
         0,
         &["must not be wired", "nothing is written"],
     );
     wait_until("it is released", LIMIT, || {
-        alpha.json("clearing release 2").to_string().contains("released")
+        alpha.json("clearing release 3").to_string().contains("released")
     });
-    alpha.says("clearing release 2", 0, &["450.00 CHF 0.00 CHF 1 0 none", "released"]);
+    alpha.says("clearing release 3", 0, &["450.00 CHF 0.00 CHF 1 0 none", "released"]);
     alpha.gets_headroom_for("clearing cover bravo --remove 500.00 --key w2");
     bravo.says("clearing log", 0, &["500.00 CHF of cover removed w2", "headroom is low"]);
 }

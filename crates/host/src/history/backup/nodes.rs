@@ -70,6 +70,14 @@ impl<'a> Nodes<'a> {
         self.query(chain, Query::Validators, accept).await
     }
 
+    pub async fn rules_version(&mut self, chain: ChainId) -> Result<u64, BackupError> {
+        let accept = |answer: Answer| match answer.value {
+            AnswerValue::Rules(rules) => Ok(rules.version),
+            _ => Err(WRONG_KIND.into()),
+        };
+        self.query(chain, Query::Rules, accept).await
+    }
+
     /// `None` while the rules know no added chains. The caller verifies it.
     pub async fn shape(&mut self, genesis: &Genesis) -> Result<Option<ShapeProof>, BackupError> {
         let accept = |answer: Answer| match answer.value {

@@ -80,6 +80,8 @@ pub(super) fn replay(
         channels.extend(ledger.channel_status().into_iter().map(|it| ((chain, it.peer), it)));
         books.push(ledger.books());
     }
+    let gone = cancelled(&added);
+    channels.retain(|(chain, peer), _| !gone.contains(chain) && !gone.contains(peer));
     check_channels(&channels)?;
     let has_money = |it: &ChannelBooks| it.control.iter().any(|(_, owed)| !owed.is_zero());
     books.retain(|report| is_active(&added, report.chain));
@@ -106,6 +108,10 @@ fn other_topology(in_manifest: Option<u64>, in_ledger: Option<u64>) -> Option<St
 /// A chain that is not active has never had money.
 pub(super) fn is_active(added: &[AddedChain], chain: ChainId) -> bool {
     added.iter().all(|it| it.id != chain || it.status == ChainStatus::Active)
+}
+
+pub(super) fn cancelled(added: &[AddedChain]) -> Vec<ChainId> {
+    added.iter().filter(|it| it.status == ChainStatus::Cancelled).map(|it| it.id).collect()
 }
 
 /// From the newest valid checkpoint.

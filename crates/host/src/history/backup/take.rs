@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use tributary_chain::epoch::Epochs;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::proof::TopologyProof;
+use tributary_ledger::rules_version::RULES_WITH_RECOVERY;
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
 use tributary_transport::{Credentials, Endpoint, Trust};
@@ -23,7 +24,7 @@ use tributary_wire::node::ArchivedBlock;
 use super::blocks::{ChainFiles, bytes_of};
 use super::merge::{FILE_BYTES, FileWriter, Swept, sweep};
 use super::nodes::{Nodes, rules};
-use super::replay::is_active;
+use super::replay::{cancelled, is_active};
 use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, system, with_added};
 use crate::history::archive::verify::ChainRules;
 
@@ -42,6 +43,8 @@ struct Run<'a, 'n> {
     tips: BTreeMap<ChainId, Tip>,
     /// Each is above its chain's tip.
     goals: BTreeMap<ChainId, Tip>,
+    /// The cancelled chains, whose last blocks nobody may have.
+    gone: Vec<ChainId>,
 }
 
 /// Creates or extends a backup. `credentials` are an auditor's. Call it outside of a runtime.
@@ -122,11 +125,11 @@ pub(super) async fn extend(
 ) -> Result<Manifest, BackupError> {
     let (tips, files) = before.clone().map(|it| (it.tips, it.files)).unwrap_or_default();
     let generation = before.as_ref().map_or(1, |it| it.generation.saturating_add(1));
-    let (genesis, cluster, (rules, epochs, goals)) =
+    let (genesis, cluster, (rules, epochs, goals, gone)) =
         (genesis.clone(), genesis.hash(), Default::default());
     let written = &RefCell::default();
     let mut run =
-        Run { backup, nodes, generation, files, written, genesis, rules, epochs, tips, goals };
+        Run { backup, nodes, generation, files, written, genesis, rules, epochs, tips, goals, gone };
     let known = before.as_ref().and_then(|it| it.topology.clone());
     let newer = run.nodes.topology_after(known.as_ref()).await;
     let shape = run.set_goals().await?;
@@ -197,6 +200,11 @@ impl<'a> Run<'a, '_> {
         self.epochs = view.map(|view| view.epochs).unwrap_or_default();
         self.genesis = with_added(&first, shape.as_ref())?;
         let genesis = &self.genesis;
+        // Release 0.3 can restore a backup under older rules, and demands their blocks.
+        let gone = cancelled(&genesis.added);
+        if !gone.is_empty() && self.nodes.rules_version(hf_chain).await? >= RULES_WITH_RECOVERY {
+            self.gone = gone;
+        }
         // A chain that is not active may not run. What others have of it is found by their deliveries.
         let active: Vec<_> =
             all_chains(genesis).filter(|it| is_active(&genesis.added, *it)).collect();
@@ -286,6 +294,9 @@ impl<'a> Run<'a, '_> {
         let body =
             Body::decode_up_to_batches(&mut Reader::new(&block.body)).map_err(invalid(chain))?;
         for delivery in body.deliveries {
+            if self.gone.contains(&delivery.source()) {
+                continue;
+            }
             // A dishonest leader can put it into a block. The chain has then refused it too.
             if let Err(reason) = self.raise_goal(delivery.header, delivery.certificate) {
                 tracing::warn!("block {height} of chain {chain} has a forged delivery: {reason}");

@@ -125,6 +125,7 @@ impl Default for ClearingHouse {
 
 impl ClearingHouse {
     pub(super) fn end_block(&mut self, core: &mut Core, block: &Block) {
+        self.publish_pause(core);
         if self.schemes.count() == 0 {
             return;
         }
@@ -147,7 +148,10 @@ impl ClearingHouse {
     }
 
     /// The block time from which an empty block has an effect.
-    pub(crate) fn next_due(&self) -> Option<TimeMs> {
+    pub(crate) fn next_due(&self, core: &Core) -> Option<TimeMs> {
+        if core.tallies.pause.get().awaits_list {
+            return Some(TimeMs::default());
+        }
         let closings = self.schemes.rows().iter().filter_map(|it| it.next_closing);
         closings.chain(self.due.first().map(|(time, _)| *time)).min()
     }

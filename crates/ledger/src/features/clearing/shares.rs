@@ -73,6 +73,17 @@ struct Target<'a> {
 }
 
 impl ClearingHouse {
+    /// A lost chain never had accounts, so it has spent nothing of its shares.
+    pub(crate) fn take_back(&mut self, core: &mut Core, chain: ChainId) {
+        for number in 0..self.accounts.count() {
+            let account = self.accounts.row_mut(number);
+            if let Some(lost) = account.chains.iter_mut().find(|it| it.chain == chain) {
+                core.tallies.change(account.asset, account.holder).share += lost.expected();
+                *lost = ChainShare { chain, turnover: lost.turnover, ..ChainShare::default() };
+            }
+        }
+    }
+
     pub(super) fn spread_headroom(&mut self, core: &mut Core, time: TimeMs) {
         let due: Vec<_> = self
             .due

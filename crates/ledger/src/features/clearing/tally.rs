@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use tributary_types::{AccountId, Amount, AssetId, canonical};
 
+use super::pause::Pause;
 use super::reporting::{Reporting, SchemeNotice};
 use super::{Holder, signed};
 use crate::collections::hashed::Hashed;
@@ -17,6 +18,7 @@ const HINTS: usize = 256;
 pub(crate) struct Tallies {
     pub(crate) rows: KeyedList<Tally>,
     pub(crate) reporting: Hashed<Reporting>,
+    pub(crate) pause: Hashed<Pause>,
     /// Probable row numbers. They only save time.
     pub(crate) hints: [u32; HINTS],
     /// The accounts with a payment in the current batch that waits for headroom.
@@ -87,7 +89,7 @@ impl Keyed for Tally {
 impl Default for Tallies {
     fn default() -> Self {
         let (rows, postponed) = Default::default();
-        Self { rows, reporting: Hashed::new(Reporting::default()), hints: [0; HINTS], postponed }
+        Self { rows, reporting: Hashed::new(Reporting::default()), pause: Hashed::new(Pause::default()), hints: [0; HINTS], postponed }
     }
 }
 

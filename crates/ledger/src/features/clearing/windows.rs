@@ -8,6 +8,7 @@ use tributary_chain::clearing::Wire;
 use tributary_types::{AssetId, BlockHeight, ChainId, InstitutionId, TimeMs, canonical};
 
 use super::house::ClearingHouse;
+use super::journal::{EntryKey, Stage};
 use super::{ClearingEntry, ClearingEvent, Turnover, of_asset};
 use crate::balance::Balance;
 use crate::state::Core;
@@ -140,6 +141,22 @@ impl ClearingHouse {
         }
         if closes {
             self.close(core, number, time);
+        }
+    }
+
+    /// Uses up the numbers up to `last` by windows without lines. The next window has their payments.
+    pub(super) fn close_lost(&mut self, scheme: u32, agent: InstitutionId, last: u64, time: TimeMs) {
+        let scheme = self.schemes.row_mut(scheme);
+        let (asset, opened) = (scheme.asset.id, scheme.window_opened);
+        let kept = std::mem::replace(&mut scheme.windows, last);
+        let entry = self.journal.get(&EntryKey::Window(asset, kept, None, Stage::Closed));
+        let heights = match entry.map(|it| &it.event) {
+            Some(ClearingEvent::WindowClosed(window)) => window.heights.clone(),
+            _ => Vec::new(),
+        };
+        for number in kept + 1..=last {
+            let head = Window { number, opened, agent, heights: heights.clone(), members: 0 };
+            self.record(asset, None, time, ClearingEvent::WindowClosed(head));
         }
     }
 

@@ -13,7 +13,7 @@ use tributary_types::{Amount, AssetId, InstitutionId, TimeMs};
 use super::house::ClearingHouse;
 use super::journal::{EntryKey, Stage};
 use super::{ClearingEvent, Holder, Scheme, ensure, signed};
-use crate::limits::PAYMENT_AMOUNT_MAX;
+use crate::limits::{LOST_WINDOWS_MAX, PAYMENT_AMOUNT_MAX};
 use crate::refusal::Refusal;
 use crate::state::Core;
 
@@ -70,6 +70,15 @@ impl ClearingHouse {
                 let next = schedule.map(|it| it.next_after(time).ok_or(Malformed)).transpose()?;
                 let scheme = self.schemes.row_mut(number);
                 (scheme.schedule, scheme.next_closing) = (schedule, next);
+            }
+            AgentStep::CloseLost((epoch, last)) => {
+                ensure(core.epochs().present() == Some(epoch), RegistryConflict)?;
+                if last > scheme.windows {
+                    ensure(awaits_wires, StatusConflict)?;
+                    ensure(last - scheme.windows <= LOST_WINDOWS_MAX, LimitReached)?;
+                    ensure(self.has_room_beside_wires(asset), LimitReached)?;
+                    self.close_lost(number, sender, last, time);
+                }
             }
             AgentStep::Resume(epoch) => {
                 ensure(core.epochs().present() == Some(epoch), RegistryConflict)?;

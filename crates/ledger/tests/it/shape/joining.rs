@@ -78,3 +78,67 @@ fn a_chain_with_older_rules_takes_the_news_after_its_upgrade() {
     assert_eq!(world.carry(HF, ONE), Ok(1));
     world.restart(ONE);
 }
+
+impl World {
+    pub(super) fn upgrade_running_chains(&mut self, version: u64) {
+        self.chains().into_iter().for_each(|chain| self.upgrade(chain, version));
+        self.relay();
+    }
+
+    pub(super) fn add_empty_chain(&mut self, chain: ChainId) {
+        assert_eq!(self.order(adding(chain)), Committed);
+        self.start(chain);
+        self.relay();
+    }
+}
+
+#[test]
+fn lost_chains_without_accounts_are_given_up_and_then_block_nothing() {
+    let ((mut world, ..), lost) = (scene(), [NEW, ChainId::new(11)]);
+    lost.into_iter().for_each(|chain| world.add_empty_chain(chain));
+    world.move_slots(slots(0, 0, TWO));
+    let late = [HF, ONE].map(|to| (to, world.delivery(NEW, to)));
+    world.ledgers.retain(|chain, _| !lost.contains(chain));
+    let open = |world: &mut World, numbers: std::ops::Range<u32>| {
+        let item = |number| {
+            let name = format!("m{number}");
+            let (account, name) = (world.merchant(&name), name.parse().unwrap());
+            let open = OpenMerchant { account, name, asset: GBP, float: float(0, 0) };
+            Item::Do(world.operation(Action::OpenMerchant(open)))
+        };
+        let items: Vec<_> = numbers.map(item).collect();
+        let code = world.submit(HF, &items).last().unwrap().code;
+        world.relay();
+        code
+    };
+    let codes = [0..2_800, 2_800..5_600, 5_600..8_400].map(|it| open(&mut world, it));
+    assert_eq!((codes[2], world.ledger(ONE).chains_needed()), (LimitReached, 6));
+    for (version, code) in [(8, RegistryConflict), (9, StatusConflict)] {
+        world.upgrade(HF, version);
+        assert_eq!(world.order(ShapeChange::CancelChain(NEW)), code);
+    }
+    world.upgrade_running_chains(9);
+    for chain in [lost[0], lost[1], lost[0]] {
+        assert_eq!(world.order(ShapeChange::CancelChain(chain)), Committed);
+    }
+    assert_eq!(open(&mut world, 9_000..9_001), Committed);
+    world.chains().into_iter().for_each(|chain| world.restart(chain));
+    assert_eq!([ONE, TWO].map(|chain| world.ledger(chain).chains_needed()), [4, 4]);
+    for (to, delivery) in late {
+        assert_eq!(world.deliver(to, delivery), Err(InboxError::UnknownSource(NEW)));
+    }
+}
+
+#[test]
+fn no_chain_is_given_up_after_it_had_slots_or_during_a_hand_over() {
+    for version in [8, 9] {
+        let ((mut world, ..), empty) = (scene(), ChainId::new(11));
+        [NEW, empty].into_iter().for_each(|chain| world.add_empty_chain(chain));
+        world.upgrade_running_chains(version);
+        [NEW, ONE].into_iter().for_each(|owner| world.move_slots(slots(0, 0, owner)));
+        world.upgrade_running_chains(9);
+        world.order_hand_over();
+        let codes = [THREE, NEW, empty].map(|it| world.order(ShapeChange::CancelChain(it)));
+        assert_eq!(codes, [RegistryConflict, RegistryConflict, StatusConflict]);
+    }
+}

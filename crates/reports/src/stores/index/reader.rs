@@ -55,6 +55,7 @@ impl Reader {
     ) -> Result<Events, AskError> {
         let hf_chain = client.genesis().hf_chain();
         let (chains, mut reads) = (client.chain_ids(), Vec::new());
+        self.chains.retain(|chain, _| chains.contains(chain));
         for chain in &chains {
             self.chains.entry(*chain).or_default();
         }

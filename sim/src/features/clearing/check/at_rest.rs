@@ -36,6 +36,9 @@ impl ClearingChecks {
             for (chain, ledger) in
                 context.checks.predicted.ledgers().iter().filter(|it| context.is_active(*it.0))
             {
+                if ledger.paused_assets().contains(&asset.id) && !self.books[&asset.id].awaits_wires {
+                    return Some(format!("chain {chain} still pauses asset {}", asset.id));
+                }
                 let needed = ledger.positions(Viewer::Public, asset.id).complete_report;
                 if !chains.iter().any(|it| it.chain == *chain && it.height >= needed) {
                     return Some(format!(
@@ -102,7 +105,7 @@ fn check_shares(
     tally: &mut Tally,
 ) -> Result<(), String> {
     let mut found = [Balance::ZERO; 2];
-    for (chain, ledger) in ledgers {
+    for (chain, ledger) in ledgers.iter().filter(|it| !hf.is_inactive(*it.0)) {
         let all = ledger.positions(Viewer::Auditor, asset);
         let own = all
             .positions

@@ -79,6 +79,18 @@ impl Chain {
         Ok(())
     }
 
+    /// The HF chain gets what a lost chain has reported, and what was on its way there.
+    pub(crate) fn take_shares_back(&mut self, chain: ChainId) {
+        for (asset, books) in &mut self.clearing.books {
+            let figures = books.reports.get_mut(&chain).into_iter().flat_map(|it| &mut it.figures);
+            let reported = figures.map(|(party, it)| (*party, std::mem::take(&mut it.share)));
+            let sent = books.unanswered.extract_if(.., |(_, to), _| *to == chain);
+            for (party, amount) in reported.chain(sent.map(|((party, _), it)| (party, it))) {
+                self.clearing.rows.entry((*asset, party)).or_default().granted += amount;
+            }
+        }
+    }
+
     pub(crate) fn take_shares(&mut self, asset: AssetId, orders: &[(Party, ShareOrder)]) {
         for &(party, order) in orders {
             let (given, returned) = match order {

@@ -5,6 +5,7 @@ use tributary_chain::clearing::{AgentOrder, AgentStep, Schedule, Wire, WirePurpo
 use tributary_chain::epoch::ShortId;
 use tributary_ledger::Ledger;
 use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery, Scheme, Viewer};
+use tributary_ledger::rules_version::RULES_WITH_RECOVERY;
 use tributary_types::{Amount, AssetId, InstitutionId};
 
 use super::DEBTOR;
@@ -54,6 +55,9 @@ impl Workload {
         steps.extend((0..STEPS_PER_ROUND).filter_map(|_| self.some_step(scheme, hf)));
         if let Some(epoch) = hf.epochs().present().filter(|it| scheme.epoch != Some(*it)) {
             steps.extend(self.lost_wire(scheme).map(AgentStep::Confirm));
+            if hf.rules().version >= RULES_WITH_RECOVERY && self.prng.happens(RESUMES) {
+                steps.push(AgentStep::CloseLost((epoch, scheme.windows + self.prng.below(3))));
+            }
             steps.extend(self.prng.happens(RESUMES).then_some(AgentStep::Resume(epoch)));
         }
         let order = |step| {

@@ -129,3 +129,18 @@ fn a_report_with_any_changed_byte_is_refused_or_still_sums_to_zero() {
     }
     assert!(refused > 200, "{refused}");
 }
+
+#[test]
+fn the_shares_of_a_lost_chain_come_back() {
+    let mut it = Banks::with_cover(1_000);
+    it.world.add_empty_chain(NEW);
+    it.world.upgrade_running_chains(9);
+    it.world.settle();
+    it.world.ledgers.remove(&NEW);
+    it.world.order(moving(slots(0, 0, NEW), 1));
+    it.world.relay();
+    assert!(it.sum(BANK, |it| it.share) < 1_000);
+    assert_eq!(it.world.order(ShapeChange::CancelChain(NEW)), Committed);
+    assert_eq!((it.standing(BANK), it.world.shape().moves.len()), ((0, 1_000), 0));
+    assert_eq!(it.confirm("all", BANK, RemoveCover(amount(1_000))), Committed);
+}

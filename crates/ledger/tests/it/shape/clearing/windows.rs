@@ -1,6 +1,7 @@
 //! Windows and their wires.
 
 use tributary_chain::clearing::Schedule;
+use tributary_chain::epoch::ShortId;
 use tributary_ledger::clearing::ClearingEvent;
 use tributary_ledger::proof::ClearingProof;
 
@@ -16,6 +17,17 @@ impl Banks {
         );
         proof.verify(&self.world.genesis).unwrap();
         Some(proof)
+    }
+
+    fn restore(&mut self, nonce: u8) -> ShortId {
+        self.world.restore_and_begin(&self.world.ledgers.clone(), nonce);
+        self.world.ledger(HF).epochs().present().unwrap()
+    }
+
+    /// Nothing is delivered meanwhile.
+    fn try_to_pay(&mut self) -> OutcomeCode {
+        let payment = self.payment(self.ben, self.zoe, 1);
+        self.world.send(TWO, &payment, &None).code
     }
 
     pub(super) fn nets(&self, window: u64) -> Vec<i128> {
@@ -170,4 +182,55 @@ fn a_member_is_warned_and_sees_and_proves_only_its_own_figures() {
         change(&mut proof);
         assert!(proof.verify(&it.world.genesis).is_err());
     }
+}
+
+#[test]
+fn after_a_restore_cover_that_was_wired_back_cannot_be_spent() {
+    let mut it = Banks::with_cover(1_000);
+    it.world.upgrade_running_chains(9);
+    let epoch = it.restore(1);
+    assert_eq!([it.try_to_pay(), it.pay(ONE, it.ann, it.ben, 1)], [NoHeadroom, InTransit]);
+    let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(900))) };
+    for (step, code) in [
+        (AgentStep::Confirm(removal), Committed),
+        (AgentStep::CloseLost((ShortId(1), 2)), RegistryConflict),
+        (AgentStep::CloseLost((epoch, 20_260_301)), LimitReached),
+        (AgentStep::CloseLost((epoch, 2)), Committed),
+        (AgentStep::Resume(epoch), Committed),
+        (AgentStep::CloseLost((epoch, 2)), Committed),
+        (AgentStep::CloseLost((epoch, 3)), StatusConflict),
+    ] {
+        assert_eq!(it.try_step(OTHER, step), code);
+    }
+    it.world.carry(HF, TWO).unwrap();
+    assert_eq!(it.try_to_pay(), NoHeadroom, "other chains still have the cover");
+    assert_eq!(it.standing(BANK), (0, 100));
+    assert_eq!([101, 100].map(|minor| it.pay(TWO, it.ben, it.zoe, minor)), [NoHeadroom, Committed]);
+    assert_eq!([it.close(2), it.close(3)], [vec![], vec![-100, 100]]);
+}
+
+#[test]
+fn an_upgrade_pauses_only_an_asset_that_still_awaits_its_wires() {
+    for (resumes, code) in [(true, Committed), (false, NoHeadroom)] {
+        let mut it = Banks::with_cover(1_000);
+        let epoch = it.restore(1);
+        assert_eq!(it.try_to_pay(), Committed);
+        if resumes {
+            it.step(AgentStep::Resume(epoch));
+        }
+        it.world.upgrade_running_chains(9);
+        assert_eq!(it.try_to_pay(), code);
+    }
+}
+
+#[test]
+fn the_end_of_an_earlier_pause_does_not_end_a_later_one() {
+    let mut it = Banks::with_cover(1_000);
+    it.world.upgrade_running_chains(9);
+    let first = it.restore(1);
+    assert_eq!(it.try_step(OTHER, AgentStep::Resume(first)), Committed);
+    let second = it.restore(2);
+    assert!(it.world.carry(HF, TWO).unwrap() > 0);
+    assert_eq!(it.try_to_pay(), NoHeadroom);
+    assert_eq!([it.step(AgentStep::Resume(second)), it.try_to_pay()], [Committed; 2]);
 }
