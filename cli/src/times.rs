@@ -67,6 +67,15 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// In milliseconds.
+pub fn parse_settlement_interval(text: &str) -> Result<u64, String> {
+    let allowed = tributary_client::SETTLEMENT_INTERVALS_MS;
+    let given = parse_duration(text).ok().map(tributary_types::millis);
+    given.filter(|it| allowed.contains(it)).ok_or_else(|| {
+        format!("{text} is not a duration between 1ms and {}", period_text(*allowed.end()))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

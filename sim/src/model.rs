@@ -31,6 +31,7 @@ mod merchants;
 pub(crate) mod operations;
 mod own_accounts;
 pub(crate) mod payments;
+pub(crate) mod recalls;
 mod refunds;
 mod registry;
 pub mod rules;
@@ -154,10 +155,12 @@ impl Model {
                 None => None,
             });
         }
+        chain.serve_claims();
         for batch in &body.batches {
             chain.run_batch(batch);
         }
         chain.end_block(choices)?;
+        chain.number_notices();
         body.step.iter().for_each(|step| chain.take_step(step));
         chain.apply_new_rules();
         chain.apply_updates();

@@ -191,6 +191,8 @@ fn a_split_with_a_key_is_paid_once_across_a_crash() {
     let legs = cluster.fields_of(&format!("refund {id} --key all"), &["other_legs"]);
     assert_eq!(legs[0], json!([first["legs"][1]]));
     cluster.says("pay ann shop 1 --key b --keep-key 1h", 2, &["at least 24h"]);
+    cluster.says("rules set --settlement-interval 150ms", 0, &["changed after block", "150ms"]);
+    cluster.says("rules set --settlement-interval 31s", 2, &["between 1ms and 30s"]);
     cluster.says("rules set --keys-max 1", 0, &["changed after block"]);
     cluster.says("pay ann shop 1 --key b", 1, &["too_many_keys"]);
     cluster.says("books", 0, &[]);

@@ -14,7 +14,7 @@ use tributary_reports::Blocked;
 
 use crate::accounts::names::{self, Found, ISSUER, Name, customers, find_customer, find_merchant};
 use crate::commands::{amount, apply, currency, definite, word};
-use crate::exit::WrongUsage;
+use crate::exit::{WrongUsage, tell};
 use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
@@ -107,6 +107,7 @@ pub async fn accounts(
     command: AccountChange,
     format: Format,
 ) -> Result<()> {
+    let reopens = matches!(command, AccountChange::Status(StatusCommand::Reopen { .. }));
     let Found { id, asset, label } = match command {
         AccountChange::Open { account, owner, purpose } => {
             let (name, asset) =
@@ -143,7 +144,8 @@ pub async fn accounts(
     let status = status_cell(client, status, blocked, asset, format);
     rows.push(cells![label, status, client.money(balance, asset), currency, id.to_string()]);
     blocked.add_to(&mut document);
-    print(format, &rows, &document)
+    print(format, &rows, &document)?;
+    if reopens { check_reopened(client, blocked, asset) } else { Ok(()) }
 }
 
 pub async fn merchants(
@@ -152,6 +154,7 @@ pub async fn merchants(
     command: MerchantChange,
     format: Format,
 ) -> Result<()> {
+    let reopens = matches!(command, MerchantChange::Status(StatusCommand::Reopen { .. }));
     let mut opened = None;
     let (account, change) = match command {
         MerchantChange::Open { account, float, low_mark } => {
@@ -204,7 +207,18 @@ pub async fn merchants(
         client.money(float.low_mark, asset),
     ]);
     blocked.add_to(&mut document);
-    print(format, &rows, &document)
+    print(format, &rows, &document)?;
+    if reopens { check_reopened(client, blocked, asset) } else { Ok(()) }
+}
+
+fn check_reopened(client: &Client, Blocked(orders): Blocked, asset: AssetId) -> Result<()> {
+    if orders.is_blocked {
+        bail!("the freeze has ended, but a regulator's order blocks the account until it is lifted");
+    }
+    if !orders.amount.is_zero() {
+        tell(&format!("A regulator's order still blocks {}.", client.money(orders.amount, asset)));
+    }
+    Ok(())
 }
 
 /// A table names a regulator's block. Programs get only the three statuses.

@@ -1,4 +1,4 @@
-//! The operation that changes the rules of one chain.
+//! The operations that change the rules and the settlement interval of one chain.
 
 use std::ops::RangeInclusive;
 
@@ -7,6 +7,9 @@ use tributary_types::{ChainId, Decode, DecodeError, Encode, Reader, canonical};
 
 /// The versions of the rules that a running chain can switch to.
 pub const SETTABLE_VERSIONS: RangeInclusive<u64> = 6..=8;
+
+/// The settlement intervals that can be set. The longest is half of a client's default deadline.
+pub const SETTLEMENT_INTERVALS_MS: RangeInclusive<u64> = 1..=30_000;
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
 
@@ -19,6 +22,15 @@ pub struct SetRules {
     /// `None` keeps the limits.
     pub limits: Option<TermLimits>,
 }
+
+/// Sets how often a chain settles, with immediate effect. Only an operator may do so.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetSettlement {
+    pub chain: ChainId,
+    /// One of [`SETTLEMENT_INTERVALS_MS`].
+    pub interval_ms: u64,
+}
+canonical!(SetSettlement { chain: ChainId, interval_ms: u64 });
 
 /// How much a chain keeps for payments with terms. The counts are per institution, so that one
 /// cannot take the room of another. Lowering a count or a maximum removes nothing.

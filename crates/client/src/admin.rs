@@ -8,6 +8,7 @@ pub(crate) mod clock;
 pub(crate) mod engines;
 pub(crate) mod evidence;
 mod first_use;
+mod interval;
 pub(crate) mod opening;
 pub(crate) mod operations;
 pub(crate) mod rules;

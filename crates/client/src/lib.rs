@@ -247,7 +247,7 @@ pub use tributary_chain::record::{
     RecordEntry, RecordEntryKind, RecordSubject, RecordedDocument,
 };
 pub use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
-pub use tributary_chain::set_rules::{SetRules, TermLimits};
+pub use tributary_chain::set_rules::{SETTLEMENT_INTERVALS_MS, SetRules, SetSettlement, TermLimits};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
 pub use tributary_chain::signers::{
     JointSignature, KeyReset, KeySignature, SIGNERS_MAX, Signers, SignersChange, SignersOrder,

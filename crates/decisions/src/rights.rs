@@ -223,6 +223,7 @@ impl Reader {
             | AnswerValue::Institutions(_)
             | AnswerValue::KnownRules(_)
             | AnswerValue::Rules(_)
+            | AnswerValue::SettlementInterval(_)
             | AnswerValue::Inventory(_)
             | AnswerValue::Holds(_)
             | AnswerValue::Key(_)

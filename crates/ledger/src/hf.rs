@@ -7,6 +7,7 @@
 pub(crate) mod messages;
 pub(crate) mod operations;
 pub(crate) mod payments;
+pub(crate) mod recalls;
 pub(crate) mod topology;
 
 use std::collections::BTreeMap;

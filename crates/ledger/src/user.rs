@@ -74,6 +74,7 @@ impl UserChain {
 
     /// Runs after the body of every block.
     pub(crate) fn end_block(&mut self, core: &mut Core, block: &mut Block) {
+        self.expire_grants(core, block);
         for proxy in self.touched_queues() {
             self.pay_or_request_funds(core, block, proxy);
         }
@@ -84,6 +85,7 @@ impl UserChain {
         self.hand_over_if_ordered(core, block);
         self.settle_if_due(core, block);
         self.send_postponed_requests(core);
+        self.refill_floats(core);
         self.touched_waiting.clear();
     }
 

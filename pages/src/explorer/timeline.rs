@@ -198,14 +198,16 @@ impl Story {
             let status = client.admin().settlement(chain).await;
             let is_waiting = status
                 .is_ok_and(|it| it.value.unsettled_since.is_some_and(|since| since <= height));
-            let interval = cell::whole_ms(client.genesis().parameters.settlement_interval_ms).text;
             let next = match obstacle(visit, chain, hf_chain) {
                 _ if visit.own_merchant().is_some() => "It arrives by itself.".to_owned(),
                 Some(obstacle) => obstacle,
                 None if settled.is_err() => {
                     format!("Chain {hf_chain}, which keeps it, does not answer.")
                 }
-                None if is_waiting => format!("Chain {chain} sends its totals every {interval}."),
+                None if is_waiting => match client.admin().settlement_interval_ms(chain).await {
+                    Ok(ms) => format!("Chain {chain} sends its totals every {}.", cell::whole_ms(ms).text),
+                    Err(_) => format!("Chain {chain} does not answer."),
+                },
                 None => usual(),
             };
             self.why = format!("It is final, and {whose} balance does not include it yet. {next}");

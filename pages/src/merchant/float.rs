@@ -26,6 +26,8 @@ pub struct Float {
     waiting: Option<Balance>,
     /// The oldest that was found of the payments on their way.
     since: Option<TimeMs>,
+    /// How long money is usually on its way.
+    usual_ms: u64,
 }
 
 impl Float {
@@ -50,7 +52,9 @@ impl Float {
             }
         }
         let (on_its_way, waiting) = (report.on_its_way(), report.waiting());
-        Ok(Self { on_its_way, waiting, proxies: report.proxies, since })
+        let hf_chain = client.genesis().hf_chain();
+        let usual_ms = client.admin().settlement_interval_ms(hf_chain).await? + DELIVERY_MS;
+        Ok(Self { on_its_way, waiting, proxies: report.proxies, since, usual_ms })
     }
 
     pub fn is_at_rest(&self) -> bool {
@@ -62,8 +66,8 @@ impl Float {
             None => span.quiet { "Nothing is on its way." },
             Some(since) => {
                 (cell::change(&shop.money(self.on_its_way))) " on its way, "
-                @if self.late_since(shop).is_some() { "since " (cell::time(since)) }
-                @else { "here by " (cell::clock(wall_clock().plus_ms(usual_ms(shop)))) }
+                @if self.late_since().is_some() { "since " (cell::time(since)) }
+                @else { "here by " (cell::clock(wall_clock().plus_ms(self.usual_ms))) }
             }
         } }
     }
@@ -82,7 +86,7 @@ impl Float {
             let text = html! { "This account is " (word(status)) ". Ask your provider." };
             all.push((Tone::Bad, "No payments", text));
         }
-        if self.late_since(shop).is_some() {
+        if self.late_since().is_some() {
             let text = html! { "Money on its way takes longer than usual. It is yours, and it arrives by itself." };
             all.push((Tone::Waiting, "Late", text));
         }
@@ -100,13 +104,9 @@ impl Float {
         all
     }
 
-    fn late_since(&self, shop: &Shop<'_>) -> Option<TimeMs> {
-        self.since.filter(|since| wall_clock().since_ms(*since) > usual_ms(shop) + LATE_MS)
+    fn late_since(&self) -> Option<TimeMs> {
+        self.since.filter(|since| wall_clock().since_ms(*since) > self.usual_ms + LATE_MS)
     }
-}
-
-fn usual_ms(shop: &Shop<'_>) -> u64 {
-    shop.visit.client.genesis().parameters.settlement_interval_ms + DELIVERY_MS
 }
 
 pub async fn page(visit: Visit) -> Outcome {

@@ -23,6 +23,7 @@ use super::growth::{Item, Plan, Question, Shape};
 use super::holder::{Account, Merchant, Proxy};
 use super::ids::{Content, Ids};
 use super::operations::user_of;
+use super::recalls::Floats;
 use super::registry::Registry;
 use super::rules::{Rules, VERSION_OF_ADDED_CHAIN};
 use super::settlement::Settlement;
@@ -46,6 +47,7 @@ pub struct Chain {
     pub(crate) compliance: Compliance,
     pub(super) shape: Shape,
     pub(crate) plan: Plan,
+    pub(super) floats: Floats,
     pub(crate) accounts: BTreeMap<AccountId, Account>,
     /// The usual ids of names whose accounts a rule has placed: each with its asset and that account.
     pub(super) pointers: BTreeMap<AccountId, (AssetId, AccountId)>,
@@ -141,6 +143,7 @@ impl Chain {
             validators: Validators::new(validators, Engine::first(&rules, id)),
             shape: Shape::new(rules.routes.clone(), added.is_some()),
             plan: Plan::default(),
+            floats: Floats::default(),
             governance: Governance::default(),
             clearing: Clearing::default(),
             compliance: Compliance::default(),
@@ -316,6 +319,7 @@ impl Chain {
     /// requests for funds that had no room before. With a funding order, requests for refunds come
     /// before the settlement. So do questions to former owners, and a hand-over.
     pub(super) fn end_block(&mut self, choices: Option<&Choices>) -> Result<(), Difference> {
+        self.expire_grants();
         for proxy in self.in_order_of_opening(|chain, id, proxy| {
             chain.block.touched.contains(id) && !proxy.waiting.is_empty()
         }) {
@@ -338,6 +342,7 @@ impl Chain {
         for proxy in self.in_order_of_opening(|_, _, proxy| proxy.asking) {
             self.ask_for_funds(proxy);
         }
+        self.refill_floats();
         let Some(choices) = choices else { return Ok(()) };
         self.adopt_messages(choices)?;
         if self.is_hf() {

@@ -289,7 +289,7 @@ impl Proxy {
             account,
             asset: self.asset,
             status: self.status,
-            float: self.float,
+            float: if super::recalls::is_mode(self.float) { <_>::default() } else { self.float },
             counters: self.totals.counters(),
             balance: Amount::new(self.totals.balance()),
             requested: self.request.map(|request| Amount::new(request.amount)),

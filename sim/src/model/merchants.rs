@@ -2,7 +2,7 @@
 
 use tributary_chain::message::{Fund, FundRequest, Statement};
 use tributary_chain::{AccountStatus, Message};
-use tributary_types::{Amount, ChainId};
+use tributary_types::{AccountId, Amount, ChainId};
 
 use super::chain::Chain;
 use super::holder::Totals;
@@ -34,15 +34,23 @@ impl Chain {
         Some(())
     }
 
-    /// Grants as much of a request as the merchant has, and always answers. A frozen merchant pays
-    /// nothing, and none pays what is blocked.
     pub(super) fn take_fund_request(
         &mut self,
         source: ChainId,
         request: &FundRequest,
     ) -> Option<()> {
-        let (account, asset, requested) = (request.account, request.asset, request.amount);
+        self.merchants.get(&request.account)?;
+        if self.park_claim(source, request) {
+            return Some(());
+        }
+        self.send_fund(source, request.account, request.amount)
+    }
+
+    /// Grants as much of a request as the merchant has. A frozen merchant pays nothing, and none
+    /// pays what is blocked.
+    pub(super) fn send_fund(&mut self, source: ChainId, account: AccountId, requested: Amount) -> Option<()> {
         let merchant = self.merchants.get(&account)?;
+        let asset = merchant.asset;
         let sent = merchant.chains.get(&source).map_or(0, |known| known.funds_sent);
         let balance = merchant.credits - merchant.debits;
         let available = self.unblocked(account, balance);

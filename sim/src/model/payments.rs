@@ -31,7 +31,7 @@ impl Chain {
             if payee.room < amount {
                 return Err(overflow);
             }
-            if !proxy.waiting.is_empty() || proxy.totals.balance() < amount {
+            if !proxy.waiting.is_empty() || proxy.totals.balance() < amount || self.is_grants_only(payment.debit) {
                 self.check_policies(signed, &[*payment])?;
                 return self.await_funds(payment);
             }

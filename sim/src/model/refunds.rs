@@ -8,7 +8,7 @@ use tributary_types::{AccountId, Amount, OutcomeCode, Receipt};
 use super::chain::{Chain, NO_ENTRY, Refused, moved};
 use super::holder::{Proxy, Request};
 use super::payments::check_available;
-use super::rules::{Version, WAITING_OF_CHAIN_MAX};
+use super::rules::{OUTBOX_MAX, UNANSWERED_MAX, Version, WAITING_OF_CHAIN_MAX};
 use crate::features::compliance::model::Passed;
 
 impl Chain {
@@ -32,7 +32,7 @@ impl Chain {
     /// Serves the queue of a proxy and requests the missing funds. With a funding order, proxies
     /// send their requests in the order of the lowest id among their first refunds.
     pub(super) fn serve_refunds(&mut self, proxy: AccountId) {
-        self.decide_refunds(proxy, false);
+        self.decide_refunds(proxy, 0, false);
         let (version, keeps_floats) = (self.version(), self.shape.keeps_floats);
         let Some(served) = self.proxies.get_mut(&proxy).filter(|it| !it.waiting.is_empty()) else {
             return;
@@ -51,7 +51,8 @@ impl Chain {
     pub(super) fn ask_for_funds(&mut self, id: AccountId) {
         let Some(proxy) = self.proxies.get(&id) else { return };
         let amount = proxy.missing_funds(self.version(), self.shape.keeps_floats);
-        let asking = amount > 0 && proxy.request.is_none() && !self.send_request(id, amount);
+        let is_claim = !proxy.waiting.is_empty();
+        let asking = amount > 0 && proxy.request.is_none() && !self.send_request(id, amount, is_claim);
         self.proxies.entry(id).and_modify(|it| it.asking = asking);
     }
 
@@ -60,21 +61,29 @@ impl Chain {
     pub(crate) fn ask_for_float(&mut self, id: AccountId) {
         let Some(proxy) = self.proxies.get(&id) else { return };
         let amount = proxy.float.target.get().saturating_sub(proxy.totals.balance());
-        let is_idle = proxy.request.is_none() && proxy.waiting.is_empty() && !proxy.asking;
-        if amount > 0 && is_idle && self.send_request(id, amount) {
+        if amount > 0 && proxy.is_idle() && self.send_request(id, amount, false) {
             self.block.seen.push("exchange: a float is requested");
         }
     }
 
-    /// Returns whether there was room for the request.
-    fn send_request(&mut self, id: AccountId, amount: u128) -> bool {
+    pub(super) fn may_request_funds(&self) -> bool {
         let requests = self.proxies.values().filter(|proxy| proxy.request.is_some()).count();
-        let is_allowed = requests < self.version().fund_requests_max;
-        let channel = self.channels.get_mut(&self.rules.hf_chain);
-        let channel = channel.filter(|it| is_allowed && it.has_room_for_request());
+        let room = OUTBOX_MAX - UNANSWERED_MAX - usize::from(self.version().has_recalls);
+        requests < self.version().fund_requests_max
+            && self.channels.get(&self.rules.hf_chain).is_some_and(|it| it.kept.len() < room)
+    }
+
+    /// Returns whether there was room for the request.
+    pub(super) fn send_request(&mut self, id: AccountId, amount: u128, is_claim: bool) -> bool {
+        let (is_allowed, has_recalls) = (self.may_request_funds(), self.version().has_recalls);
+        let channel = self.channels.get_mut(&self.rules.hf_chain).filter(|_| is_allowed);
         let Some((channel, proxy)) = channel.zip(self.proxies.get_mut(&id)) else { return false };
         proxy.request = Some(Request { amount, covered: proxy.waiting.len() });
         let (asset, amount) = (proxy.asset, Amount::new(amount));
+        if is_claim && has_recalls {
+            let marker = FundRequest { account: id, asset, amount: Amount::ZERO };
+            channel.send(Message::FundRequest(marker));
+        }
         channel.send(Message::FundRequest(FundRequest { account: id, asset, amount }));
         true
     }
@@ -82,6 +91,9 @@ impl Chain {
     /// Applies the answer of the HF chain. Refunds that the merchant cannot pay are refused.
     pub(super) fn take_fund(&mut self, fund: &Fund) -> Option<()> {
         let (id, granted) = (fund.account, fund.granted.get());
+        if self.version().has_recalls && fund.requested.is_zero() && granted == 0 {
+            return Some(());
+        }
         let asked = self.proxies.get(&id)?.request?.amount;
         if asked != fund.requested.get() || granted > asked {
             return None;
@@ -90,7 +102,9 @@ impl Chain {
             self.mark_unsettled(id)?.totals.funded += granted;
             self.be_owed(self.rules.hf_chain, fund.asset, granted)?;
         }
-        self.decide_refunds(id, granted < asked);
+        let budget = self.keep_grant(id, asked, granted);
+        self.decide_refunds(id, budget, granted < asked);
+        self.hurry_if_recalled(id);
         self.block.touched.insert(id);
         self.proxies.get_mut(&id)?.request = None;
         Some(())
@@ -98,13 +112,14 @@ impl Chain {
 
     /// Decides refunds from the front of a queue as far as possible. A refund without enough money
     /// waits, unless the merchant `cannot_pay` and the request covered this refund.
-    fn decide_refunds(&mut self, id: AccountId, cannot_pay: bool) {
+    fn decide_refunds(&mut self, id: AccountId, mut budget: u128, cannot_pay: bool) {
         while let Some(proxy) = self.proxies.get(&id) {
             let Some(payment) = proxy.waiting.front().copied() else { return };
             let covered = proxy.request.map_or(0, |request| request.covered);
             let position = self.block.late_position();
-            let receipt = match self.check_refund(&payment) {
+            let receipt = match self.check_refund(&payment, budget) {
                 Ok(passed) => {
+                    budget = budget.saturating_sub(payment.amount.get());
                     self.follow_policies(passed);
                     self.move_money(&payment, position)
                 }
@@ -121,7 +136,7 @@ impl Chain {
         }
     }
 
-    fn check_refund(&mut self, payment: &Payment) -> Result<Passed, Refused> {
+    fn check_refund(&mut self, payment: &Payment, budget: u128) -> Result<Passed, Refused> {
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
         self.check_parties(payment, Some(&payer), Some(&payee))?;
@@ -129,6 +144,9 @@ impl Chain {
             return Err(OutcomeCode::AmountOverflow.into());
         }
         let passed = self.check_waiting(payment)?;
+        if self.is_grants_only(payment.debit) && budget < payment.amount.get() {
+            return Err(Refused { code: OutcomeCode::InsufficientFunds, detail: budget });
+        }
         check_available(&payer, payment.amount.get()).map(|()| passed)
     }
 
@@ -148,6 +166,10 @@ impl Chain {
 }
 
 impl Proxy {
+    pub(super) fn is_idle(&self) -> bool {
+        self.request.is_none() && self.waiting.is_empty() && !self.asking
+    }
+
     /// The sum of all refunds in the queue.
     pub(super) fn waiting_amount(&self) -> u128 {
         self.waiting.iter().fold(0, |sum: u128, refund| sum.saturating_add(refund.amount.get()))
@@ -158,6 +180,7 @@ impl Proxy {
         let wanted = match self.waiting_amount() {
             0 if !keeps_floats || held >= self.float.low_mark.get() => 0,
             0 => target,
+            waiting if version.has_recalls => return waiting,
             waiting if version.requests_float_with_refunds => {
                 waiting.checked_add(target).unwrap_or(waiting)
             }

@@ -41,7 +41,7 @@ impl Chain {
         let settlement = &self.settlement;
         let statements =
             channel.kept.iter().filter(|it| matches!(it.message, Message::Statement(_)));
-        let wait_ms = settlement.series.map_or(self.rules.settlement_interval_ms, |_| 0);
+        let wait_ms = settlement.series.map_or(self.interval_ms(), |_| 0);
         let due = settlement.time.get().saturating_add(wait_ms);
         let behind = statements.count() as u64 >= self.rules.statements_unacknowledged_max
             || !channel.has_room_for_request();
@@ -67,12 +67,15 @@ impl Chain {
             waiting: [].into(),
             last: Position::NONE,
         });
-        let float_changed = proxy.float != notice.float;
+        let (before, float_changed) = (proxy.float, proxy.float != notice.float);
         (proxy.status, proxy.float) = (notice.status, notice.float);
         self.block.touched.insert(id);
         let needs_settling = float_changed || opened && notice.float.low_mark.get() > 0;
         if needs_settling && self.shape.keeps_floats {
             self.mark_unsettled(id);
+        }
+        if !opened {
+            self.follow_mode(id, before, notice.float);
         }
         Some(())
     }
@@ -84,6 +87,7 @@ impl Chain {
     /// Sweeps from each changed proxy what it holds above its float, requests what the others lack,
     /// and sends the new totals.
     fn settle(&mut self) {
+        self.floats.is_urgent &= self.settlement.series.is_some();
         let accounts = self.accounts_to_state();
         let rows = accounts.iter().filter_map(|id| self.sweep(*id)).collect();
         for id in accounts {
@@ -125,14 +129,15 @@ impl Chain {
         stated
     }
 
-    /// Nothing is swept while refunds wait, or if the HF chain could not accept the amount.
+    /// Nothing is swept while refunds wait without a recall, or if the HF chain could not accept the amount.
     fn sweep(&mut self, id: AccountId) -> Option<StatementRow> {
         let hf_chain = self.rules.hf_chain;
+        let (is_recalled, kept) = (self.is_recalled(id), self.kept_grant(id));
         let proxy = self.proxies.get_mut(&id)?;
         proxy.unsettled = false;
-        let (asset, idle) = (proxy.asset, proxy.waiting.is_empty());
+        let (asset, idle) = (proxy.asset, proxy.waiting.is_empty() || is_recalled);
         let float = if self.shape.keeps_floats { proxy.float.target.get() } else { 0 };
-        let excess = proxy.totals.balance().saturating_sub(float);
+        let excess = proxy.totals.balance().saturating_sub(float.max(kept));
         let swept = idle && excess > 0 && self.owe(hf_chain, asset, excess);
         let proxy = self.proxies.get_mut(&id)?;
         proxy.totals.swept += if swept { excess } else { 0 };

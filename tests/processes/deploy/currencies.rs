@@ -25,11 +25,12 @@ fn deploy_create_knows_iso_4217() {
     let site = Site::new();
     let mut alpha = site.machine("alpha");
     alpha.says("tributary deploy init alpha --address 10.20.1.10", 0, "");
-    let create = "tributary deploy create alpha.json --currency KWD --currency";
+    let create = "tributary deploy create alpha.json --settlement-interval 2s --currency KWD --currency";
     alpha.says(&format!("{create} GPB"), 2, "did you mean GBP");
     assert!(!alpha.etc().join("ca").exists());
     alpha.says(&format!("{create} JPY:2"), 0, "warning: JPY (Japanese yen) has 0 decimals");
     alpha.edit("bundle.json", |bundle| {
+        assert_eq!(bundle["genesis"]["parameters"]["settlement_interval_ms"], 2_000);
         let assets = &bundle["genesis"]["assets"];
         assert_eq!([&assets[0]["scale"], &assets[1]["scale"]], [3, 2]);
     });

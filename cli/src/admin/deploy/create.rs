@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use tributary_client::{
     AssetCode, AssetEntry, AssetId, ChainId, ChainKind, ChainSpec, EngineKind, Genesis,
-    InstitutionEntry, InstitutionId, wall_clock,
+    InstitutionEntry, InstitutionId, Parameters, wall_clock,
 };
 use tributary_routing::RouteTable;
 use tributary_service::topology::{RelayEntry, ReplicaPlace, RouterEntry, Topology};
@@ -23,6 +23,7 @@ use crate::cluster::arguments::{
 use crate::cluster::layout::{LOCAL_CLUSTER_NAME, Layout};
 use crate::exit::tell;
 use crate::output::Format;
+use crate::times::parse_settlement_interval;
 
 #[derive(Debug, Args)]
 pub struct CreateArguments {
@@ -43,6 +44,10 @@ pub struct CreateArguments {
     /// The consensus of every chain. bft also bears a machine that lies, and needs at least four.
     #[arg(long, default_value_t, value_parser = engine_parser())]
     engine: EngineKind,
+    /// How often chains settle, from 1ms to 30s. `rules set` changes it later.
+    #[arg(long, default_value = "200ms", value_name = "DURATION")]
+    #[arg(value_parser = parse_settlement_interval)]
+    settlement_interval: u64,
     #[command(flatten)]
     files: Files,
 }
@@ -141,7 +146,10 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
         assets: (1..).zip(&arguments.currencies).map(asset).collect::<Result<_>>()?,
         institutions,
         routes: RouteTable::even(1, user_chains, *hf_chain)?,
-        parameters: first_parameters(arguments.engine),
+        parameters: Parameters {
+            settlement_interval_ms: arguments.settlement_interval,
+            ..first_parameters(arguments.engine)
+        },
         added: Vec::new(),
     };
     genesis.validate()?;

@@ -151,6 +151,13 @@ async fn prepare_for_slots(
     engine: EngineKind,
 ) -> Result<()> {
     upgrade_added_chains(client, root, &[id], &[]).await?;
+    let usual_ms = client.admin().settlement_interval_ms(client.genesis().hf_chain()).await?;
+    if usual_ms != client.genesis().parameters.settlement_interval_ms {
+        tell(&format!(
+            "A new chain has the settlement interval of the genesis: run `rules set \
+             --settlement-interval {usual_ms}ms` again."
+        ));
+    }
     if engine.is_raft() { Ok(()) } else { switch_added(client, root, id).await }
 }
 

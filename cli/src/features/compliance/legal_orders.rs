@@ -130,12 +130,29 @@ pub async fn run(
         );
     }
     let operation = enforce(client, signed).await?;
+    if matches!(order.measure, Measure::BlockAmount(_)) && !order.account.is_user() {
+        warn_of_old_rules(client).await;
+    }
     if executed.is_some() {
         tell("This order was executed before, and not again.");
     }
     let proof = arguments.proof.as_deref();
     let shown = show::after(client, root, (&order, operation), proof, format).await;
     shown.context("the order is executed, but cannot be shown: repeat the command")
+}
+
+async fn warn_of_old_rules(client: &Client) {
+    const RULES_THAT_BLOCK_INCOME: u64 = 9;
+    let risk = "the merchant can pay out new income before it settles";
+    let Ok(Ok(rules)) = timeout(SILENT_WAIT_MAX, client.admin().rules()).await else {
+        tell(&format!("warning: not every chain told its rules. Before version 9, {risk}."));
+        return;
+    };
+    let old = rules.iter().filter(|it| it.value.version < RULES_THAT_BLOCK_INCOME);
+    let old = old.map(|it| it.chain.to_string()).collect::<Vec<_>>().join(", ");
+    if !old.is_empty() {
+        tell(&format!("warning: until `rules upgrade` has switched chains {old}, {risk}."));
+    }
 }
 
 async fn enforce(client: &Client, order: SignedOrder) -> Result<PaymentId> {

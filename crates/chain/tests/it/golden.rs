@@ -152,6 +152,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::SetFloat(_) => "action set float",
         Action::Register(_) => "action register",
         Action::SetRules(_) => "action set rules",
+        Action::SetSettlement(_) => "action set settlement",
         Action::ChangeValidators(_) => "action change validators",
         Action::ChangeCharter(_) => "action change charter",
         Action::Vote(_) => "action vote",

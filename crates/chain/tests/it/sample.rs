@@ -20,7 +20,7 @@ use tributary_chain::quote::DealerKey;
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::regulator::{Measure, Order, OrderName, Regulator, SignedOrder};
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
-use tributary_chain::set_rules::SetRules;
+use tributary_chain::set_rules::{SetRules, SetSettlement};
 use tributary_chain::shape::{ShapeBytes, ShapeChange};
 use tributary_chain::signers::{KeyReset, KeySignature, Signers, SignersChange, SignersOrder};
 use tributary_chain::succession::{
@@ -135,7 +135,12 @@ pub fn actions() -> Vec<Action> {
         new_token(),
         cover(),
         topology_change(),
+        set_settlement(2_000),
     ]
+}
+
+pub fn set_settlement(interval_ms: u64) -> Action {
+    Action::SetSettlement(SetSettlement { chain: ChainId::new(2), interval_ms })
 }
 
 pub fn topology_change() -> Action {

@@ -11,12 +11,14 @@ pub(crate) struct Hashed<T> {
     stale: bool,
     /// Whether it changed since the last call of `take_dirty`.
     dirty: bool,
+    /// Whether it changed since it was made or restored.
+    has_changed: bool,
 }
 
 impl<T: Encode> Hashed<T> {
     pub(crate) fn new(value: T) -> Self {
         let hash = Domain::StatePart.hash_value(&value);
-        Self { value, hash, stale: false, dirty: true }
+        Self { value, hash, stale: false, dirty: true, has_changed: false }
     }
 
     pub(crate) const fn get(&self) -> &T {
@@ -27,7 +29,12 @@ impl<T: Encode> Hashed<T> {
     pub(crate) const fn change(&mut self) -> &mut T {
         self.stale = true;
         self.dirty = true;
+        self.has_changed = true;
         &mut self.value
+    }
+
+    pub(crate) const fn has_changed(&self) -> bool {
+        self.has_changed
     }
 
     /// Updates and returns the hash.

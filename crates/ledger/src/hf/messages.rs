@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::message::{Fund, FundRequest, Statement, StatementRow};
 use tributary_chain::{AccountStatus, Counters, Message};
-use tributary_types::{Amount, AssetId, ChainId};
+use tributary_types::{Amount, AssetId, ChainId, TimeMs};
 
 use crate::collections::table::ROWS_AHEAD;
 use crate::hf::{HfChain, LastStatement};
@@ -37,10 +37,11 @@ impl HfChain {
         core: &mut Core,
         source: ChainId,
         message: &Message,
+        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         match message {
             Message::Statement(statement) => self.credit_statement(core, source, statement),
-            Message::FundRequest(request) => self.answer_fund_request(core, source, request),
+            Message::FundRequest(request) => self.answer_fund_request(core, source, request, time),
             _ => Err(RuleBroken("message that user chains never send to the HF chain")),
         }
     }
@@ -126,12 +127,13 @@ impl HfChain {
         })
     }
 
-    /// Grants as much of a request as the merchant can pay, and always replies.
+    /// Every request gets one reply. Only that to a claim may come later.
     fn answer_fund_request(
         &mut self,
         core: &mut Core,
         source: ChainId,
         request: &FundRequest,
+        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         let merchant = self.merchants.find(request.account);
         let number = merchant.ok_or(RuleBroken("request for an unknown merchant"))?;
@@ -142,11 +144,27 @@ impl HfChain {
         if !core.channels.can_send_reply(source) {
             return Err(RuleBroken("too many unanswered requests"));
         }
-        let granted = self.grant(core, source, number, request.amount);
-        let (account, asset, requested) = (request.account, request.asset, request.amount);
-        let fund = Fund { account, asset, requested, granted };
-        core.channels.send(source, Message::Fund(fund));
+        let is_parked = core.follow_markers(source, request)
+            && self.park_claim(core, (source, number), request.amount, time);
+        if !is_parked {
+            self.send_fund(core, source, number, request.amount);
+        }
         Ok(())
+    }
+
+    /// Grants as much as the merchant can pay. The outbox must have room for a reply.
+    pub(super) fn send_fund(&mut self, core: &mut Core, to: ChainId, number: u32, requested: Amount) {
+        let granted = self.grant(core, to, number, requested);
+        let Merchant { id: account, asset, .. } = *self.merchants.row(number);
+        core.channels.send(to, Message::Fund(Fund { account, asset, requested, granted }));
+    }
+
+    pub(super) fn grantable(&self, core: &Core, to: ChainId, number: u32, requested: Amount) -> Amount {
+        let merchant = self.merchants.row(number);
+        let sent = merchant.chain(to).map_or(Amount::ZERO, |chain| chain.funds_sent);
+        let room = Amount::new(PROXY_TOTAL_MAX).checked_sub(sent).unwrap_or_default();
+        let available = core.compliance.restrictions.unblocked(merchant.id, merchant.available());
+        requested.min(available).min(room)
     }
 
     /// Moves as much of `requested` as the merchant can pay into the control account, and returns
@@ -160,9 +178,7 @@ impl HfChain {
     ) -> Amount {
         let merchant = self.merchants.row(number);
         let sent = merchant.chain(source).map_or(Amount::ZERO, |chain| chain.funds_sent);
-        let room = Amount::new(PROXY_TOTAL_MAX).checked_sub(sent).unwrap_or_default();
-        let available = core.compliance.restrictions.unblocked(merchant.id, merchant.available());
-        let granted = requested.min(available).min(room);
+        let granted = self.grantable(core, source, number, requested);
         let debits = merchant.debits.checked_add(granted);
         let control = core.control(source, merchant.asset);
         let owed = control.and_then(|control| core.accounts.row(control).after_owing(granted));

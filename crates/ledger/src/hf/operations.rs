@@ -34,6 +34,7 @@ impl HfChain {
             Action::Register(change) => register(core, change),
             // It takes effect at the end of the block.
             Action::SetRules(_) => Ok(()),
+            Action::SetSettlement(set) => core.set_settlement(*set),
             Action::ChangeValidators(order) => core.change_validators(order),
             Action::ChangeShape(change) => self.change_shape(core, change, time),
             Action::ChangeCharter(change) => core.change_charter(change),

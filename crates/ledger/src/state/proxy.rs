@@ -16,6 +16,17 @@ use crate::limits::PROXY_TOTAL_MAX;
 use crate::refusal::Refusal;
 use crate::view::ProxyView;
 
+/// The *modes* are floats that no operation can set, and that rules before version 9 take for none.
+/// With this one, the HF chain waits for the proxy's money.
+pub(crate) const RECALLED: FloatPolicy =
+    FloatPolicy { target: Amount::ZERO, low_mark: Amount::new(1) };
+/// As [`RECALLED`], and the proxy may pay only what the HF chain grants, not its income.
+pub(crate) const GRANTS_ONLY: FloatPolicy = FloatPolicy { low_mark: Amount::new(2), ..RECALLED };
+
+pub(crate) fn is_mode(float: FloatPolicy) -> bool {
+    float == RECALLED || float == GRANTS_ONLY
+}
+
 /// A merchant's account on this chain. A row of the proxies table. Rare parts are boxed, so a row
 /// takes less than three cache lines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +114,11 @@ impl Proxy {
         self.counters.balance().unwrap_or(Amount::ZERO)
     }
 
+    /// Whether it has no waiting refund, and no request that is open or due.
+    pub(crate) const fn is_idle(&self) -> bool {
+        self.request.is_none() && self.waiting.is_none() && !self.asking
+    }
+
     /// The counters after a payment of `amount`.
     ///
     /// # Errors
@@ -165,7 +181,7 @@ impl Proxy {
             account: self.id,
             asset: self.asset,
             status: self.status,
-            float: self.float,
+            float: if is_mode(self.float) { FloatPolicy::default() } else { self.float },
             counters: self.counters,
             balance: self.balance(),
             requested: self.request.as_ref().map(|request| request.amount),

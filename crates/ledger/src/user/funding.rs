@@ -1,7 +1,8 @@
 //! Requests money of merchants from the HF chain, and applies the replies.
 //!
 //! A proxy has at most one request open. The HF chain replies to every request with one [`Fund`],
-//! in order. With too many requests unanswered, a proxy is only marked, and its request is sent in
+//! though a [claim](crate::hf::recalls) may wait for it.
+//! With too many requests unanswered, a proxy is only marked, and its request is sent in
 //! a later block.
 //!
 //! While refunds wait, a proxy requests only the money for them. If it also requested its float, it
@@ -27,24 +28,28 @@ impl UserChain {
         let amount_to_request = self.amount_to_request(core, number);
         let may_send = self.can_request_funds(core);
         if let Some(amount) = amount_to_request.filter(|_| may_send) {
-            self.send_request(core, number, amount);
+            self.send_request(core, number, amount, self.waiting.contains_key(&number));
         }
         self.set_asking(number, amount_to_request.is_some() && !may_send);
     }
 
-    /// Requests the whole float of a proxy that had too little for an exchange, also above its low mark.
+    /// Requests the whole float of an idle proxy, also above its low mark.
     pub(crate) fn request_float(&mut self, core: &mut Core, number: u32) {
         let proxy = self.proxies.row(number);
         let missing = proxy.float.target.checked_sub(proxy.balance()).unwrap_or_default();
-        let is_idle = proxy.request.is_none() && proxy.waiting.is_none() && !proxy.asking;
-        if is_idle && !missing.is_zero() && self.can_request_funds(core) {
-            self.send_request(core, number, missing);
+        if proxy.is_idle() && !missing.is_zero() && self.can_request_funds(core) {
+            self.send_request(core, number, missing, false);
         }
     }
 
-    fn send_request(&mut self, core: &mut Core, number: u32, amount: Amount) {
+    /// `is_claim` tells that a payment needs the money.
+    pub(crate) fn send_request(&mut self, core: &mut Core, number: u32, amount: Amount, is_claim: bool) {
         let Proxy { id: account, asset, .. } = *self.proxies.row(number);
         let request = FundRequest { account, asset, amount };
+        if is_claim && core.rules.version.has_recalls {
+            let marker = FundRequest { account, asset, amount: Amount::ZERO };
+            core.channels.send(core.rules.hf_chain, Message::FundRequest(marker));
+        }
         core.channels.send(core.rules.hf_chain, Message::FundRequest(request));
         let covered = self.waiting.get(&number).map_or(0, Queue::len) as u64;
         self.proxy_mut(number).request = Some(Box::new(FundsRequested { amount, covered }));
@@ -97,9 +102,10 @@ impl UserChain {
     }
 
     /// Whether another request may be sent.
-    fn can_request_funds(&self, core: &Core) -> bool {
+    pub(crate) fn can_request_funds(&self, core: &Core) -> bool {
+        let messages = if core.rules.version.has_recalls { 2 } else { 1 };
         self.requests < core.rules.version.fund_requests_max
-            && core.channels.can_send_request(core.rules.hf_chain)
+            && core.channels.has_room(core.rules.hf_chain, messages, usize::MAX)
     }
 
     /// Applies the reply to a proxy's request and pays waiting refunds. Refuses those that the
@@ -113,6 +119,10 @@ impl UserChain {
         block: &mut Block,
         fund: &Fund,
     ) -> Result<(), RuleBroken> {
+        if core.rules.version.has_recalls && fund.requested.is_zero() && fund.granted.is_zero() {
+            // It answers the marker of a claim.
+            return Ok(());
+        }
         let hf_chain = core.rules.hf_chain;
         let number =
             self.proxies.find(fund.account).ok_or(RuleBroken("fund for an unknown proxy"))?;
@@ -133,9 +143,11 @@ impl UserChain {
             core.accounts.row_mut(control).set_totals(totals);
             self.unsettled_mut(number, block).counters = counters;
         }
-        self.run_queue(core, block, number, fund.granted < fund.requested);
+        let granted = self.keep_grant(core, block.time, number, fund);
+        self.run_queue(core, block, number, granted, fund.granted < fund.requested);
         self.proxy_mut(number).request = None;
         self.requests -= 1;
+        self.hurry_if_recalled(core, block, number);
         Ok(())
     }
 
@@ -153,6 +165,9 @@ impl UserChain {
                 return Amount::ZERO;
             }
             proxy.float.target
+        } else if core.rules.version.has_recalls {
+            // A recall may sweep the balance before the answer comes.
+            return waiting;
         } else if core.rules.version.requests_float_with_refunds {
             waiting.checked_add(proxy.float.target).unwrap_or(waiting)
         } else {

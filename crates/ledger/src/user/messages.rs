@@ -43,7 +43,7 @@ impl UserChain {
     /// Opens or updates a proxy.
     fn notice(
         &mut self,
-        core: &Core,
+        core: &mut Core,
         block: &Block,
         notice: &MerchantNotice,
     ) -> Result<(), RuleBroken> {
@@ -81,7 +81,8 @@ impl UserChain {
                     self.proxy_mut(number)
                 };
                 proxy.status = notice.status;
-                proxy.float = notice.float;
+                let before = std::mem::replace(&mut proxy.float, notice.float);
+                self.follow_mode(core, block, number, before);
             }
         }
         Ok(())

@@ -17,7 +17,7 @@ use tributary_types::{AccountId, Amount, AssetId, BlockHeight, Hash, TimeMs, can
 
 use crate::books::CarriedMoney;
 use crate::execute::block::Block;
-use crate::limits::{ASSETS_MAX, STATEMENTS_UNACKNOWLEDGED_MAX};
+use crate::limits::{ASSETS_MAX, STATEMENTS_UNACKNOWLEDGED_MAX, URGENT_INTERVAL_MS};
 use crate::state::Core;
 use crate::user::UserChain;
 use crate::view::SettlementStatus;
@@ -94,7 +94,8 @@ impl UserChain {
             unacknowledged.filter(|sent| sent.sequence > acknowledged).count() as u64;
         let blocked = unacknowledged >= core.rules.parameters.statements_unacknowledged_max
             || !core.channels.can_send_request(core.rules.hf_chain);
-        let interval_ms = core.rules.parameters.settlement_interval_ms;
+        let longest_ms = if core.floats.get().is_urgent { URGENT_INTERVAL_MS } else { u64::MAX };
+        let interval_ms = core.settlement_interval_ms().min(longest_ms);
         let wait_ms = if settlement.series.is_some() { 0 } else { interval_ms };
         let due = settlement.time.plus_ms(wait_ms);
         (!self.unsettled.is_empty() && !blocked).then_some(due)
@@ -133,6 +134,10 @@ impl UserChain {
     }
 
     fn settle(&mut self, core: &mut Core, block: &Block) {
+        // An open series may have passed the urgent proxy already.
+        if core.floats.get().is_urgent && self.settlement.get().series.is_none() {
+            core.floats.change().is_urgent = false;
+        }
         let numbers = self.take_rows(block);
         let mut swept = BTreeMap::new();
         let mut rows = Vec::with_capacity(numbers.len());
@@ -169,8 +174,8 @@ impl UserChain {
         rows
     }
 
-    /// Sweeps the money above a proxy's float target, or nothing while refunds wait. Returns the
-    /// proxy's row for the statement.
+    /// Sweeps the money above a proxy's float target, or nothing while refunds wait, unless it is
+    /// recalled. Returns the proxy's row for the statement.
     fn sweep(
         &mut self,
         core: &mut Core,
@@ -181,8 +186,9 @@ impl UserChain {
         proxy.unsettled = false;
         let (account, asset) = (proxy.id, proxy.asset);
         let target = if core.shape.keeps_floats() { proxy.float.target } else { Amount::ZERO };
+        let target = target.max(core.floats.get().kept(account));
         let excess = proxy.balance().checked_sub(target).unwrap_or(Amount::ZERO);
-        if proxy.waiting.is_none() && !excess.is_zero() {
+        if (proxy.waiting.is_none() || core.is_recalled(proxy)) && !excess.is_zero() {
             let hf_chain = core.rules.hf_chain;
             let swept = swept.entry(asset).or_insert_with(|| Swept {
                 control: core.control(hf_chain, asset),

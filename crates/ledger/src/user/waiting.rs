@@ -50,9 +50,9 @@ impl Decode for WaitingRefund {
 
 impl UserChain {
     /// Whether a new refund must wait, behind older ones or for the merchant's funds.
-    pub(crate) fn must_queue(&self, proxy: u32, amount: Amount) -> bool {
+    pub(crate) fn must_queue(&self, core: &Core, proxy: u32, amount: Amount) -> bool {
         let proxy = self.proxies.row(proxy);
-        proxy.waiting.is_some() || proxy.balance() < amount
+        proxy.waiting.is_some() || proxy.balance() < amount || core.is_grants_only(proxy)
     }
 
     pub(crate) fn can_queue(&self, core: &Core, proxy: u32) -> bool {
@@ -82,7 +82,7 @@ impl UserChain {
     /// Pays waiting refunds from the proxy's money. If some remain, requests more money. If there
     /// is a funding order, only marks the proxy, and the request is sent in its turn.
     pub(crate) fn pay_or_request_funds(&mut self, core: &mut Core, block: &mut Block, proxy: u32) {
-        self.run_queue(core, block, proxy, false);
+        self.run_queue(core, block, proxy, Amount::ZERO, false);
         if !self.waiting.contains_key(&proxy) {
             return;
         }
@@ -95,18 +95,25 @@ impl UserChain {
 
     /// Executes or refuses refunds from the head of a queue until one must wait. With `cannot_pay`,
     /// refunds that the last request covered are refused if the money does not suffice.
+    /// Under an order, only the money that was just `granted` pays.
     pub(crate) fn run_queue(
         &mut self,
         core: &mut Core,
         block: &mut Block,
         proxy: u32,
+        mut granted: Amount,
         cannot_pay: bool,
     ) {
         let request = self.proxies.row(proxy).request.as_ref();
         let mut covered = request.map_or(0, |request| request.covered);
         while let Some(refund) = self.waiting.get(&proxy).and_then(Queue::front).copied() {
             let refuse_short = cannot_pay && covered > 0;
-            let receipt = match self.move_money(core, block, Plan::Queued(&refund.payment, proxy)) {
+            let budget = core.is_grants_only(self.proxies.row(proxy)).then_some(granted);
+            let moved = self.move_money(core, block, Plan::Queued(&refund.payment, proxy, budget));
+            if moved.is_ok() {
+                granted = granted.checked_sub(refund.payment.amount).unwrap_or_default();
+            }
+            let receipt = match moved {
                 Err(it) if it.code == OutcomeCode::InsufficientFunds && !refuse_short => break,
                 result => result.unwrap_or_else(Receipt::from),
             };

@@ -17,6 +17,7 @@ mod operations;
 mod outcomes;
 mod owners;
 mod proofs;
+mod recalls;
 mod records;
 mod refunds;
 mod relay_faults;

@@ -72,7 +72,7 @@ fn members_resolve_the_common_rules_and_another_institution_does_not_learn_a_rul
         0,
         &["It is executed"],
     );
-    bravo.says("accounts reopen bob", 0, &[]);
+    bravo.says("accounts reopen bob", 1, &["until it is lifted"]);
     bravo.says("pay bob alpha/shop 1.00", 1, &["debit_account_frozen"]);
     assert_eq!(alpha.json("orders list"), json!([]));
     bravo.says(&format!("orders show bob 1 --proof {proof}"), 0, &["in_force"]);

@@ -54,8 +54,9 @@ impl Clearing<'_> {
     /// # Errors
     /// [`WindowError`]. The code is `status_conflict` until the wires that a restore has lost are entered.
     pub async fn close(self, asset: AssetId, window: u64) -> Result<ClosedWindow, WindowError> {
+        let hf_chain = self.client.genesis().hf_chain();
         let interval =
-            Duration::from_millis(self.client.genesis().parameters.settlement_interval_ms);
+            Duration::from_millis(self.client.admin().settlement_interval_ms(hf_chain).await?);
         let late = self
             .wait_for_reports(asset, (REPORTS_WAIT + interval).min(self.client.deadline()))
             .await?;

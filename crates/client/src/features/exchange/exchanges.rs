@@ -57,6 +57,7 @@ impl RefundableExchange {
     /// against [`rest`](Self::rest). `refunded_before` is as for [`Refundable::refund`](crate::Refundable::refund).
     ///
     /// A merchant pays it from its float on the customer's chain: an exchange never waits for money.
+    /// After `float_too_low`, repeat it: from version 9 of the rules on, the chain fetches the whole amount.
     ///
     /// # Errors
     /// [`BrokenPath`].

@@ -59,7 +59,7 @@ impl Needed {
             AdminAction::Register(RegistryChange::Asset(_)) | AdminAction::ChangeClearing(_) => {
                 ActionClass::Assets
             }
-            AdminAction::SetRules(_) => ActionClass::Rules,
+            AdminAction::SetRules(_) | AdminAction::SetSettlement(_) => ActionClass::Rules,
             AdminAction::ChangeCompliance(change) => match **change {
                 // An institution's own policy needs no resolution.
                 _ if change.owner().is_some() => return None,

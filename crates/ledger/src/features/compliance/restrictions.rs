@@ -3,8 +3,10 @@
 //! A customer's payments all pass its one chain. A merchant's do not, so the HF chain tells the user chains that a
 //! blocked merchant is frozen. Under any order in force it also tells them that the merchant has no float. So its
 //! money comes back to the HF chain, which alone blocks and seizes amounts.
+//! From version 9 of the rules on, its proxies also pay only what the HF chain grants.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::message::MerchantNotice;
@@ -21,6 +23,7 @@ use crate::limits::UNANNOUNCED_MAX;
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::merchant::Merchant;
+use crate::state::proxy::{GRANTS_ONLY, RECALLED};
 
 /// What all orders in force about one account come to.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +75,12 @@ impl Restrictions {
 
     pub(crate) fn unblocked(&self, account: AccountId, money: Amount) -> Amount {
         self.of(account).map_or(money, |restriction| restriction.unblocked(money))
+    }
+
+    /// The next restricted account, or the first.
+    pub(crate) fn next_after(&self, account: Option<AccountId>) -> Option<AccountId> {
+        let range = (account.map_or(Unbounded, Excluded), Unbounded);
+        self.by_account.range(range).next().map(|(next, _)| *next)
     }
 
     /// A blocked account counts as frozen, so the other party does not learn of the order.
@@ -141,20 +150,23 @@ impl Core {
     pub(crate) fn notice_of(&self, merchant: &Merchant) -> MerchantNotice {
         let Merchant { id: account, asset, status, float, .. } = *merchant;
         let Some(restriction) = self.compliance.restrictions.of(account) else {
+            let float = if self.recalls.get().find(account).is_ok() { RECALLED } else { float };
             return MerchantNotice { account, asset, status, float };
         };
         let is_frozen = restriction.is_blocked && status == AccountStatus::Open;
         let status = if is_frozen { AccountStatus::Frozen } else { status };
-        MerchantNotice { account, asset, status, float: FloatPolicy::default() }
+        let has_recalls = self.rules.version.has_recalls;
+        let float = if has_recalls { GRANTS_ONLY } else { FloatPolicy::default() };
+        MerchantNotice { account, asset, status, float }
     }
 
-    pub(super) fn check_room_to_announce(&self) -> Result<(), Refusal> {
+    pub(crate) fn check_room_to_announce(&self) -> Result<(), Refusal> {
         let waiting = self.compliance.in_force.get().unannounced.len();
         ensure(waiting < UNANNOUNCED_MAX, OutcomeCode::LimitReached)
     }
 
     /// A chain that is down must not keep an order from the others. It hears of it once its outbox has room.
-    pub(super) fn announce_where_possible(&mut self, notice: MerchantNotice) {
+    pub(crate) fn announce_where_possible(&mut self, notice: MerchantNotice) {
         let (ready, full): (Vec<_>, Vec<_>) =
             self.active_chains().into_iter().partition(|it| self.channels.can_send_request(*it));
         self.announce_to(ready, &Message::Merchant(notice));

@@ -146,7 +146,7 @@ impl Part for ShapePart<'_> {
     }
 }
 
-/// A small value that has neither hash nor page until it is first used. It never becomes absent again.
+/// A small value that has neither hash nor page while it is absent.
 pub(crate) trait Optional: Encode + Decode {
     fn is_absent(&self) -> bool;
 }
@@ -163,11 +163,14 @@ impl<T: Optional> Part for Hashed<T> {
     }
 
     fn take_dirty_pages(&mut self) -> Vec<u32> {
-        page_if(self.take_dirty() && !self.get().is_absent())
+        // A value that a change has emptied may have a stored page, which must go.
+        page_if(self.take_dirty() && (self.has_changed() || !self.get().is_absent()))
     }
 
     fn encode_page(&self, _number: u32, out: &mut Vec<u8>) {
-        self.get().encode(out);
+        if !self.get().is_absent() {
+            self.get().encode(out);
+        }
     }
 
     fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {

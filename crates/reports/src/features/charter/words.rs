@@ -58,6 +58,9 @@ fn named_effect(action: &AdminAction, charter: Option<&Charter>, names: &Names) 
     match action {
         AdminAction::Register(change) => of_registry(change, charter),
         AdminAction::SetRules(set) => of_rules(set),
+        AdminAction::SetSettlement(set) => {
+            format!("Let chain {} settle every {} ms.", set.chain, set.interval_ms)
+        }
         AdminAction::ChangeShape(change) => of_shape(change, charter, names),
         AdminAction::ChangeValidators(order) => of_validators(order),
         AdminAction::ChangeTopology(change) => of_topology(change, charter),

@@ -164,6 +164,7 @@ impl Chain {
     fn executor_of(&self, action: &AdminAction) -> ChainId {
         match action {
             AdminAction::SetRules(set) => set.chain,
+            AdminAction::SetSettlement(set) => set.chain,
             AdminAction::ChangeValidators(order) => order.chain,
             _ => self.rules.hf_chain,
         }

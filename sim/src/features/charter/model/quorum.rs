@@ -29,7 +29,7 @@ impl Governance {
             Action::Register(RegistryChange::Asset(_)) | Action::ChangeClearing(_) => {
                 self.of_class(ActionClass::Assets)
             }
-            Action::SetRules(_) => self.of_class(ActionClass::Rules),
+            Action::SetRules(_) | Action::SetSettlement(_) => self.of_class(ActionClass::Rules),
             Action::ChangeCompliance(change) if owner_of(change).is_none() => match **change {
                 ComplianceChange::Appoint(_) => self.of_class(ActionClass::Members),
                 _ => self.of_class(ActionClass::Rules),

@@ -20,6 +20,7 @@ use tributary_types::{
 
 use crate::model::chain::{Chain, Refused, Rejected};
 use crate::model::holder::Merchant;
+use crate::model::recalls::{GRANTS_ONLY, RECALLED};
 use crate::model::rules::PAYMENT_MAX;
 use crate::model::signers::check_signatures;
 
@@ -211,7 +212,10 @@ impl Chain {
     ) -> MerchantNotice {
         let Merchant { asset, mut status, mut float, .. } = *merchant;
         if self.blocks(account).next().is_some() {
-            float = FloatPolicy { target: Amount::ZERO, low_mark: Amount::ZERO };
+            let none = FloatPolicy { target: Amount::ZERO, low_mark: Amount::ZERO };
+            float = if self.version().has_recalls { GRANTS_ONLY } else { none };
+        } else if self.has_recall(account) {
+            float = RECALLED;
         }
         if self.is_blocked(account) && status == AccountStatus::Open {
             status = AccountStatus::Frozen;

@@ -224,3 +224,43 @@ fn a_chain_whose_outbox_is_full_keeps_no_block_from_the_others() {
     it.world.relay();
     assert_eq!(it.pay(it.ben, account, 1), CreditAccountFrozen);
 }
+
+#[test]
+fn a_merchant_pays_out_only_the_income_above_a_blocked_amount() {
+    for upgraded_first in [&[][..], &[ONE, TWO, THREE, HF][..]] {
+        let mut it = Wallets::with_court();
+        let (shop, ann) = (it.shop, it.ann);
+        it.world.set_float(shop, float(100, 0));
+        it.world.begin_recalls(upgraded_first);
+        assert_eq!(it.order("1", shop, BlockAmount(amount(100))), Committed);
+        it.world.begin_recalls(&[ONE, TWO, THREE, HF]);
+        it.world.run_due_blocks(400);
+        for (income, payout, left) in [(90, 90, 910), (40, 30, 900)] {
+            assert_eq!(it.ann_pays(income), Committed);
+            assert_eq!(it.pay(shop, ann, payout), AwaitingFunds);
+            it.world.run_due_blocks(1_000);
+            assert_eq!(it.has(ann), left);
+        }
+        assert_eq!((it.has(shop), it.order("2", shop, Lift(name("1")))), (100, Committed));
+        it.world.relay();
+        assert_eq!(it.pay(shop, ann, 100), Committed, "the float is back");
+    }
+}
+
+#[test]
+fn an_exchange_takes_no_blocked_income() {
+    let mut desk = super::desk::Desk::new();
+    desk.it.world.begin_recalls(&[ONE, TWO, THREE, HF]);
+    desk.it.appoint("court", &[OTHER]);
+    assert_eq!(desk.it.order("1", desk.bistro, BlockAmount(amount(200))), Committed);
+    desk.it.world.run_due_blocks(400);
+    for (euros, code) in [(120, FloatTooLow), (40, Committed)] {
+        let income = desk.for_bistro();
+        let out = desk.path(desk.bistro, desk.it.ann, &[(euros, super::desk::EUR), (1, GBP)]);
+        assert_eq!([desk.pay(&income), desk.pay(&out)], [Committed, FloatTooLow]);
+        desk.it.world.run_due_blocks(1_000);
+        assert_eq!(desk.pay(&out), code);
+        desk.it.world.run_due_blocks(2_000);
+    }
+    assert_eq!(desk.it.has(desk.bistro), 200);
+}
