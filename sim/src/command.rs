@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use clap::Parser;
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::{RULES_MAX, RULES_OF_THIRD_RELEASE};
 
 use crate::faults::profile::{PROFILES, Profile};
 use crate::run::{Report, run};
@@ -97,6 +97,10 @@ struct Flags {
     /// The version of the rules in the genesis, such as 7 for release 0.2. It implies upgrades.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=RULES_MAX), conflicts_with_all = ["restores", "lean"])]
     first_rules: Option<u64>,
+    /// The version to which chains are upgraded; 8 unless given. A higher one implies upgrades, and
+    /// nodes that begin with older programs.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(RULES_OF_THIRD_RELEASE..=RULES_MAX))]
+    last_rules: Option<u64>,
     /// Whether an operator adds chains, moves slots and changes validators; in a quarter of the runs
     /// with upgrades unless given. It implies upgrades.
     #[arg(long)]
@@ -135,6 +139,7 @@ impl Flags {
             faulty_ms: self.virtual_time.map(|seconds| seconds * 1_000),
             upgrades: self.upgrades,
             first_rules: self.first_rules,
+            last_rules: self.last_rules,
             growth: self.growth,
             sealing: self.sealing,
             charter: self.charter,
@@ -289,7 +294,7 @@ mod tests {
             all += &command;
         }
         let flags = "bft switch lean restores long drains links first-rules growth sealing charter \
-                     clearing policies exchanges wide calm";
+                     clearing policies exchanges wide calm last-rules";
         assert_eq!(flags.split(' ').find(|flag| !all.contains(flag)), None);
     }
 

@@ -8,6 +8,7 @@ pub mod disk;
 mod effects;
 pub mod hosted;
 mod peers;
+mod programs;
 mod receipts;
 pub(crate) mod sealed;
 mod serve;
@@ -24,6 +25,7 @@ use tributary_types::ChainId;
 use crate::context::Context;
 use crate::faults::mistakes;
 use crate::node::hosted::HostedReplica;
+use crate::node::programs::Program;
 use crate::runtime::clock::Clock;
 use crate::runtime::event::Event;
 use crate::runtime::prng::{Chance, Prng};
@@ -61,6 +63,7 @@ pub struct Node {
     /// Its replicas; empty while the process does not run.
     pub hosted: BTreeMap<ChainId, HostedReplica>,
     pub(crate) lead_policy: LeadPolicy,
+    program: Program,
     began_us: u64,
     /// Number of writes in the current sync.
     pub(crate) syncing: usize,
@@ -90,6 +93,7 @@ impl Node {
             accepts_unproved_snapshots: BTreeSet::new(),
             hosted: BTreeMap::new(),
             lead_policy: context.scenario.profile.lead_policy(),
+            program: Program::NEWEST,
             began_us: 0,
             syncing: 0,
             saving: VecDeque::new(),
@@ -121,6 +125,7 @@ impl Node {
         context.disk(self.number).open();
         for (chain, validator) in context.cluster.hosted(self.number).to_vec() {
             let mut config = context.cluster.replica_config(&context.scenario, chain, validator);
+            config.known_rules = self.program.known_rules;
             config.accept_unproved_snapshots = self.accepts_unproved_snapshots.contains(&chain);
             let restored = context.disk(self.number).restored(chain);
             if let Ok(restored) = &restored {

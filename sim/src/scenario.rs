@@ -9,7 +9,7 @@ use std::num::NonZero;
 use std::sync::OnceLock;
 
 use tributary_ledger::Parameters;
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_replica::Limits;
 use tributary_types::{ChainId, TimeMs};
 
@@ -35,6 +35,8 @@ const GROWTH: Chance = Chance::percent(25);
 const GROWS_AT_ONCE: Chance = Chance::percent(70);
 /// Share of runs with exchanges whose genesis has the newest rules in any case.
 const EXCHANGES_AT_ONCE: Chance = Chance::percent(60);
+/// Share of the geneses of version 8 that get the run's last version instead.
+const LAST_RULES_AT_ONCE: Chance = Chance::percent(33);
 /// Share of runs with upgrades that fill sealed pages.
 const SEALING: Chance = Chance::percent(10);
 /// Longest mean time between two orders of a front-end in such a run.
@@ -80,6 +82,8 @@ pub struct Scenario {
     pub parameters: Parameters,
     /// Whether every chain gets the newest rules, and front-ends use terms.
     pub upgrades: bool,
+    /// The version that counts as the newest in this run.
+    pub last_rules: u64,
     /// Whether an operator adds chains and moves slots. Only with `upgrades`.
     pub growth: bool,
     /// Whether sealed pages are tiny, and most orders fill or read them. Only with `upgrades`.
@@ -146,6 +150,8 @@ pub struct Overrides {
     pub upgrades: Option<bool>,
     /// The version of the rules in the genesis. It implies upgrades.
     pub first_rules: Option<u64>,
+    /// The version to which chains are upgraded; 8 unless given. A higher one implies upgrades.
+    pub last_rules: Option<u64>,
     pub growth: Option<bool>,
     pub sealing: Option<bool>,
     /// Adopt a charter. It implies upgrades, and excludes a restore.
@@ -170,12 +176,17 @@ pub struct Overrides {
 }
 
 impl Overrides {
+    fn newest_rules(&self) -> u64 {
+        self.last_rules.max(self.first_rules).unwrap_or_default().max(RULES_OF_THIRD_RELEASE)
+    }
+
     fn needs_upgrades(&self) -> bool {
         self.charter
             || self.clearing
             || self.policies
             || self.exchanges
             || self.first_rules.is_some()
+            || self.newest_rules() > RULES_OF_THIRD_RELEASE
             || self.engine != Engine::Raft
     }
 }
@@ -188,7 +199,6 @@ impl Scenario {
         let (chains, replicas) = sizes(&mut shape, given);
         let relays = number(&mut shape, 1, 3);
         let shared_nodes = shape.happens(Chance::percent(60));
-        let drawn = Profile::random(&mut root.fork("faults"));
         let mut load = root.fork("load");
         let is_long = given.long && root.fork("length").happens(LONG);
         let calm = given.calm.map_or(1, NonZero::get);
@@ -204,7 +214,7 @@ impl Scenario {
         let upgrades = upgrades || growth || sealing;
         let mut parameters = parameters(&mut root.fork("parameters"));
         if upgrades && rules.happens(NEWEST_GENESIS) || growth && grows.happens(GROWS_AT_ONCE) {
-            parameters.rules = RULES_MAX;
+            parameters.rules = RULES_OF_THIRD_RELEASE;
         }
         if growth || sealing {
             parameters.id_window_back_ms = grows.between(5, GROWTH_WINDOW_S_MAX) * 1_000;
@@ -221,11 +231,12 @@ impl Scenario {
             routers: number(&mut shape, 2, 3),
             clients: number(&mut shape, 2, 4),
             shared_nodes,
-            profile: given.profile.clone().unwrap_or(drawn),
+            profile: given.profile.clone().unwrap_or(Profile::random(&mut root.fork("faults"))),
             faulty_ms: given.faulty_ms.unwrap_or_else(|| load.between(10, 40) * 1_000 * times),
             quiet_ms: if load.happens(Chance::percent(30)) { 0 } else { 3_000 },
             parameters,
             upgrades,
+            last_rules: given.newest_rules(),
             growth,
             sealing,
             charter: given.charter,
@@ -254,6 +265,11 @@ impl Scenario {
     }
 
     fn with_first_rules(mut self, given: &Overrides) -> Self {
+        if self.parameters.rules == RULES_OF_THIRD_RELEASE
+            && Prng::new(self.seed).fork("last rules").happens(LAST_RULES_AT_ONCE)
+        {
+            self.parameters.rules = self.last_rules;
+        }
         self.parameters.rules = given.first_rules.unwrap_or(self.parameters.rules);
         self
     }
@@ -263,7 +279,7 @@ impl Scenario {
         let at_ms = self.quiet_ms + Prng::new(self.seed).fork("backup").between(2_000, 7_000);
         let faulty_ms = self.faulty_ms.max(at_ms) + RESTORE_MS;
         // The schemes must begin before the backup.
-        let rules = if self.clearing { RULES_MAX } else { self.parameters.rules };
+        let rules = if self.clearing { RULES_OF_THIRD_RELEASE } else { self.parameters.rules };
         let parameters = Parameters { rules, ..self.parameters };
         Self { backup_at_ms: Some(at_ms), faulty_ms, parameters, ..self }
     }
@@ -281,7 +297,7 @@ impl Scenario {
     /// Dealers need the newest rules, and then some seconds for their accounts and floats.
     fn with_early_dealers(mut self) -> Self {
         if self.exchanges && Prng::new(self.seed).fork("exchanges").happens(EXCHANGES_AT_ONCE) {
-            self.parameters.rules = RULES_MAX;
+            self.parameters.rules = RULES_OF_THIRD_RELEASE;
         }
         self
     }
@@ -289,6 +305,12 @@ impl Scenario {
     #[must_use]
     pub const fn user_chains(&self) -> u16 {
         self.chains - 1
+    }
+
+    /// Whether the chains get rules that release 0.3 does not know.
+    #[must_use]
+    pub const fn passes_third_release(&self) -> bool {
+        self.last_rules > RULES_OF_THIRD_RELEASE
     }
 
     /// The command that repeats this run.
@@ -315,6 +337,9 @@ impl Scenario {
         }
         if let Some(version) = given.first_rules {
             command.push_str(&format!(" --first-rules {version}"));
+        }
+        if self.passes_third_release() {
+            command.push_str(&format!(" --last-rules {}", self.last_rules));
         }
         if let Some(calm) = given.calm {
             command.push_str(&format!(" --calm {calm}"));

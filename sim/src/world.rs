@@ -80,6 +80,7 @@ impl World {
             damaged: BTreeSet::new(),
             healed_at_us: None,
         };
+        world.install_old_programs();
         for node in 0..world.context.cluster.node_count() {
             world.context.after(u64::from(node) * 7_000, Event::Start { node });
         }
@@ -260,7 +261,8 @@ impl World {
             Event::Sealed { chain, job, .. } => node.do_sealed_job(chain, job, context),
             Event::Saved { .. } => node.saved(context),
             Event::Call { from, call, chain, ask, .. } => {
-                node.call(chain, from, call, ask, context)
+                let number = node.number;
+                self.call_node(number, chain, (from, call), ask);
             }
             Event::SaveBeforeStop { .. } => node.save_before_stop(context),
             _ => {}
@@ -345,6 +347,7 @@ impl World {
             let unsynced = self.context.disk(node.number).unsynced();
             self.context.checks.inspect_queues("unsynced writes", unsynced, UNSYNCED_MAX);
         }
+        self.upgrade_due_programs();
         self.offer_epochs();
         let now = self.context.true_time();
         self.context.checks.inspect_waiting_work(self.context.now_us, now);

@@ -11,6 +11,7 @@
 //! | [`files`] | they open API keys, webhooks, names and journals |
 //! | [`rules`] | the rules are upgraded once all replicas are |
 //! | [`clearing`] | opening positions, and old programs at the limit of a cover |
+//! | [`frozen`] | a channel that release 0.2 froze thaws, and its backups restore |
 //! | [`large_slot`] | a slot that an old import has filled moves after the upgrade |
 //! | [`bft`] | old routers, relays and front-ends with chains under BFT |
 //! | [`sdk`] | the programs for the old Rust SDKs compile and work |
@@ -26,6 +27,7 @@ mod bft;
 mod clearing;
 mod clients;
 mod files;
+mod frozen;
 mod large_slot;
 mod rolling;
 mod rules;

@@ -7,11 +7,12 @@ use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
-    AdminAction, AskError, Client, OperationError, RULES_MAX, RulesChanged, RulesError, TermLimits,
+    AdminAction, AskError, Client, OperationError, RULES_MAX, RulesChanged, RulesError, SetRules, TermLimits,
     UnreadyReplica,
 };
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_service::Topology;
-use tributary_types::millis;
+use tributary_types::{ChainId, millis};
 
 use crate::cluster::layout::Layout;
 use crate::exit::{OutcomeUnknown, tell};
@@ -49,6 +50,9 @@ pub enum RulesCommand {
         /// Check everything, and change nothing.
         #[arg(long)]
         dry_run: bool,
+        /// Leave out a user chain that is down or lost. It keeps its rules. Can be repeated.
+        #[arg(long, value_name = "CHAIN")]
+        skip_chain: Vec<u16>,
     },
     /// Change the limits on every chain. Counts are per institution and chain.
     Set(LimitArguments),
@@ -83,24 +87,31 @@ pub async fn run(
     command: RulesCommand,
     format: Format,
 ) -> Result<()> {
+    let skipped: Vec<_> = match &command {
+        RulesCommand::Upgrade { skip_chain, .. } => skip_chain.iter().copied().map(ChainId::new).collect(),
+        _ => Vec::new(),
+    };
     let given = match command {
-        RulesCommand::Show => return show(client, root, &[], format).await,
-        RulesCommand::Upgrade { dry_run: true } => {
-            dry_run(client, root).await?;
-            return show(client, root, &[], format).await;
+        RulesCommand::Show => return show(client, root, &[], &[], format).await,
+        RulesCommand::Upgrade { dry_run: true, .. } => {
+            dry_run(client, root, &skipped).await?;
+            return show(client, root, &[], &skipped, format).await;
         }
-        RulesCommand::Upgrade { dry_run: false } => None,
+        RulesCommand::Upgrade { dry_run: false, .. } => None,
         RulesCommand::Set(given) => Some(given),
     };
     let plan = async || {
         let orders = match &given {
             Some(given) => client.admin().orders_for_limits(|limits| given.apply(limits)).await,
-            None => wait_for_replicas(async || client.admin().orders_for_upgrade().await).await,
+            None => plan_upgrade(client, &skipped).await,
         };
         orders.map_err(|error| explain(error, root))
     };
     let mut changed = client.admin().order_rules(&plan().await?).await;
-    if matches!(&changed, Err(RulesError::Operation(_, error)) if is_unauthorized(error)) {
+    if let Err(RulesError::Operation(chain, error)) = &changed
+        && is_unauthorized(error)
+    {
+        check_charter_arrived(client, *chain).await?;
         let rest = plan().await?;
         if pass_alone(client, root, rest.iter().copied().map(AdminAction::SetRules).collect())
             .await?
@@ -114,15 +125,31 @@ pub async fn run(
         tell(&format!("Chain {} changed after block {height}, by operation {id}.", outcome.chain));
     }
     if changed.is_empty() {
-        tell("Every chain has these rules already.");
+        let other = if skipped.is_empty() { "" } else { " other" };
+        tell(&format!("Every{other} chain has these rules already."));
     }
-    show(client, root, &changed, format).await
+    for chain in &skipped {
+        tell(&format!("Chain {chain} keeps its rules. If it returns, run this again."));
+    }
+    show(client, root, &changed, &skipped, format).await
+}
+
+/// A chain that froze its channel on the charter's notice takes no ballot.
+async fn check_charter_arrived(client: &Client, chain: ChainId) -> Result<()> {
+    let (admin, hf_chain) = (client.admin(), client.genesis().hf_chain());
+    let mut voting = admin.rules_where(|it| it == chain || it == hf_chain).await?;
+    voting.retain(|it| it.value.version >= RULES_OF_THIRD_RELEASE);
+    let is_behind = !voting.is_empty() && voting.iter().all(|it| it.chain != chain);
+    ensure!(
+        !is_behind || admin.charter(hf_chain).await?.is_none(),
+        "chain {chain} has not received the charter: the former operator must run `rules upgrade`"
+    );
+    Ok(())
 }
 
 /// Repeats `ask` while replicas are silent: a router connects to one a moment after both are ready.
-async fn wait_for_replicas<T>(
-    ask: impl AsyncFn() -> Result<T, RulesError>,
-) -> Result<T, RulesError> {
+async fn plan_upgrade(client: &Client, skipped: &[ChainId]) -> Result<Vec<SetRules>, RulesError> {
+    let ask = || client.admin().orders_for_upgrade_without(skipped);
     let deadline = Instant::now() + REPLICAS_WAIT;
     let mut answer = ask().await;
     if is_silent(&answer) {
@@ -132,6 +159,11 @@ async fn wait_for_replicas<T>(
         tokio::time::sleep(POLL).await;
         answer = ask().await;
     }
+    if let Err(RulesError::Unready(all)) = &answer
+        && all.iter().all(|it| it.knows.is_none() && it.chain != client.genesis().hf_chain())
+    {
+        tell("If a whole user chain is lost, `--skip-chain CHAIN` upgrades the others.");
+    }
     answer
 }
 
@@ -139,17 +171,14 @@ fn is_silent<T>(answer: &Result<T, RulesError>) -> bool {
     matches!(answer, Err(RulesError::Unready(all)) if all.iter().all(|it| it.knows.is_none()))
 }
 
-async fn dry_run(client: &Client, root: &Path) -> Result<()> {
-    let known = wait_for_replicas(async || client.admin().check_rules_known().await).await;
-    known.map_err(|error| explain(error, root))?;
+async fn dry_run(client: &Client, root: &Path, skipped: &[ChainId]) -> Result<()> {
+    let old = plan_upgrade(client, skipped).await.map_err(|error| explain(error, root))?.len();
     let institutions = client.institutions().await?;
     // Under a charter no institution with a key is an operator.
     let mut operators =
         institutions.iter().filter(|it| it.operator && !it.keys.is_empty()).peekable();
     let may_order = operators.peek().is_none() || operators.any(|it| it.id == client.institution());
     ensure!(may_order, "only an operating institution can change the rules");
-    let old =
-        client.admin().rules().await?.iter().filter(|it| it.value.version < RULES_MAX).count();
     tell(&format!("Every replica knows version {RULES_MAX}. Chains that would switch: {old}."));
     Ok(())
 }
@@ -170,6 +199,7 @@ pub fn explain(error: RulesError, root: &Path) -> anyhow::Error {
         }
         RulesError::Ask(error @ AskError::Refused(_)) => anyhow!(error).context(TOO_OLD),
         RulesError::Ask(error) => error.into(),
+        RulesError::NotSkippable(_) => error.into(),
         RulesError::Operation(_, OperationError::NotFinal { .. }) => {
             OutcomeUnknown(error.to_string()).into()
         }
@@ -181,10 +211,12 @@ async fn show(
     client: &Client,
     root: &Path,
     changed: &[RulesChanged],
+    skipped: &[ChainId],
     format: Format,
 ) -> Result<()> {
     let (mut rows, mut documents) = (Rows::new(COLUMNS), Vec::new());
-    for found in client.admin().rules().await.map_err(|error| explain(error.into(), root))? {
+    let all = client.admin().rules_where(|it| !skipped.contains(&it)).await;
+    for found in all.map_err(|error| explain(error.into(), root))? {
         let (rules, limits) = (found.value, found.value.limits);
         rows.push(cells![
             found.chain.to_string(),

@@ -6,7 +6,8 @@ use std::time::Duration;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
-use tributary_client::{AccountName, EngineKind, Parameters, RULES_MAX, Requirements};
+use tributary_client::{AccountName, EngineKind, Parameters, Requirements};
+use tributary_ledger::rules_version::RULES_WITH_BFT;
 
 use super::size::SizeArguments;
 use crate::admin::deploy::files::parse_name;
@@ -147,7 +148,7 @@ pub fn check_validator_count(engine: EngineKind, count: usize) -> Result<(), Wro
 pub fn first_parameters(engine: EngineKind) -> Parameters {
     match engine {
         EngineKind::Raft => Parameters::default(),
-        EngineKind::Bft => Parameters { rules: RULES_MAX, ..Parameters::default() },
+        EngineKind::Bft => Parameters { rules: RULES_WITH_BFT, ..Parameters::default() },
     }
 }
 

@@ -70,6 +70,11 @@ pub trait Handler: Send + Sync + 'static {
         reply
     }
 
+    /// The same for a peer of release 0.3 that connected with typed errors.
+    fn reword_for_third_release(reply: Vec<u8>) -> Vec<u8> {
+        reply
+    }
+
     /// Receives a one-way message. They arrive in the order sent. Must not block.
     ///
     /// # Errors

@@ -37,6 +37,14 @@ pub(crate) struct ServerConnection<H> {
     in_flight: Arc<Semaphore>,
 }
 
+fn rewording<H: Handler>(protocol: Protocol) -> fn(Vec<u8>) -> Vec<u8> {
+    match protocol {
+        Protocol::First | Protocol::Revocations | Protocol::Trust => H::reword_for_released,
+        Protocol::TypedErrors | Protocol::TypedErrorsAndTrust => H::reword_for_third_release,
+        Protocol::SharedPolls => std::convert::identity,
+    }
+}
+
 impl<H: Handler> ServerConnection<H> {
     pub(crate) fn new(
         service: Arc<Service<H>>,
@@ -142,7 +150,7 @@ impl<H: Handler> ServerConnection<H> {
         let mut closing = closing.clone();
         let mut receive = BufReader::with_capacity(WRITE_BYTES_MAX, receive);
         let mut is_checked = false;
-        let is_released = Protocol::of(&self.connection) < Protocol::TypedErrors;
+        let reword = rewording::<H>(Protocol::of(&self.connection));
         while !*closing.borrow_and_update() {
             replies.wait_for_space().await;
             let read = tokio::select! {
@@ -178,8 +186,7 @@ impl<H: Handler> ServerConnection<H> {
             let (handler, peer) = (Arc::clone(&self.service.handler), Arc::clone(&self.peer));
             let replies = replies.clone();
             tokio::spawn(async move {
-                let reply = handler.request(peer, frame.payload).await;
-                let reply = if is_released { reply.map(H::reword_for_released) } else { reply };
+                let reply = handler.request(peer, frame.payload).await.map(reword);
                 let (kind, payload) = match reply {
                     Ok(payload) if payload.len() <= FRAME_BYTES_MAX => (FrameKind::Reply, payload),
                     Ok(payload) => (FrameKind::Refusal, too_long("reply", payload.len()).into()),

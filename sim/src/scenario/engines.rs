@@ -1,7 +1,7 @@
 //! The engine of a run, and its Byzantine validators.
 
 use clap::ValueEnum;
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::RULES_WITH_BFT;
 
 use super::{Overrides, Scenario};
 use crate::runtime::prng::{Chance, Prng};
@@ -65,7 +65,7 @@ impl Scenario {
         };
         self.replicas = given.replicas.map_or(usual, |_| self.replicas);
         if self.engine == Engine::Bft {
-            self.parameters.rules = RULES_MAX;
+            self.parameters.rules = RULES_WITH_BFT;
         }
         let is_calm =
             given.profile.as_ref().is_some_and(|it| matches!(&*it.name, "none" | "links"));
@@ -97,7 +97,7 @@ impl Scenario {
                 "a run with a switch and a restore needs 4 replicas, not {replicas}"
             ));
         }
-        if self.engine == Engine::Bft && self.parameters.rules != RULES_MAX {
+        if self.engine == Engine::Bft && self.parameters.rules < RULES_WITH_BFT {
             return Err("a chain with older rules gets BFT only by `--engine switch`".to_owned());
         }
         if self.is_lean() && (!self.has_bft() || self.profile.name == "links") {

@@ -2,6 +2,8 @@
 
 use std::num::NonZero;
 
+use tributary_ledger::rules_version::RULES_MAX;
+
 use super::{Engine, Overrides};
 use crate::faults::profile::{PROFILES, Profile};
 use crate::runtime::prng::{Chance, Prng};
@@ -12,6 +14,7 @@ const ENGINES: [Engine; 4] = [Engine::Raft, Engine::Raft, Engine::Bft, Engine::S
 const FEATURE_PERCENTS: [u64; 4] = [0, 20, 40, 80];
 /// The rules of releases 0.1 and 0.2.
 const OLD_RULES: [u64; 2] = [5, 7];
+const NEWEST_RULES: Chance = Chance::percent(50);
 const OFTEN: Chance = Chance::percent(25);
 const SOMETIMES: Chance = Chance::percent(12);
 const RARELY: Chance = Chance::percent(4);
@@ -21,10 +24,11 @@ impl Overrides {
     /// A mix that the command line accepts too.
     #[must_use]
     pub fn mixed(seed: u64) -> Self {
+        let last_rules = Prng::new(seed).fork("mix rules").happens(NEWEST_RULES).then_some(RULES_MAX);
         let mut prng = Prng::new(seed).fork("mix");
         let engine = ENGINES[prng.index(ENGINES.len())];
         if engine != Engine::Raft && prng.happens(SOMETIMES) {
-            return Self { engine, lean: true, ..Self::default() };
+            return Self { engine, last_rules, lean: true, ..Self::default() };
         }
         let feature = Chance::percent(FEATURE_PERCENTS[prng.index(FEATURE_PERCENTS.len())]);
         let (restores, long) = (prng.happens(SOMETIMES), prng.happens(SOMETIMES));
@@ -34,6 +38,7 @@ impl Overrides {
             engine,
             restores,
             long,
+            last_rules,
             profile: profile.filter(|_| prng.happens(OFTEN)),
             first_rules: prng
                 .pick(&OLD_RULES)

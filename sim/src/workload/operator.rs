@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::Action;
 use tributary_chain::set_rules::{SetRules, TermLimits};
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_types::ChainId;
 
 use super::Workload;
@@ -24,6 +24,8 @@ const RETRY_US_MAX: u64 = 8_000_000;
 const SMALL: Chance = Chance::percent(35);
 /// An order names the version before the newest, so that chains of both versions work together.
 const OLDER: Chance = Chance::percent(30);
+/// An order names version 8 in a run that goes further.
+const THIRD_RELEASE: Chance = Chance::percent(25);
 
 /// When the first order for each chain is due. Only the first front-end is the operator's.
 pub(crate) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTreeMap<ChainId, u64> {
@@ -35,11 +37,19 @@ pub(crate) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTree
 
 /// Whether every chain must get the newest rules now. The switch and moves of signers wait for that.
 fn needs_newest(context: &Context) -> bool {
-    context.scenario.charter && context.healing || context.scenario.has_bft()
+    let Context { scenario, healing, .. } = context;
+    (scenario.charter || scenario.passes_third_release()) && *healing || scenario.has_bft()
 }
 
 fn some_version(prng: &mut Prng, context: &Context) -> u64 {
-    if prng.happens(OLDER) && !needs_newest(context) { UPGRADED } else { RULES_MAX }
+    let Context { scenario, healing, .. } = context;
+    if prng.happens(OLDER) && !needs_newest(context) {
+        UPGRADED
+    } else if scenario.passes_third_release() && !*healing && prng.happens(THIRD_RELEASE) {
+        RULES_OF_THIRD_RELEASE
+    } else {
+        scenario.last_rules
+    }
 }
 
 impl Workload {
@@ -50,7 +60,8 @@ impl Workload {
         let chains: Vec<_> = due.map(|(chain, _)| *chain).collect();
         let mut numbers = Vec::new();
         for chain in chains {
-            let least = if needs_newest(context) { RULES_MAX } else { UPGRADED };
+            let wants_last = needs_newest(context) || context.scenario.passes_third_release();
+            let least = if wants_last { context.scenario.last_rules } else { UPGRADED };
             let longest_us = match context.archive.version(chain) >= least {
                 true if context.healing => continue,
                 true => context.scenario.faulty_ms * 1_000 / 3,

@@ -31,6 +31,12 @@ impl Gateway {
         reply(request.header("authorization", format!("Bearer {api_key}")).call())
     }
 
+    /// The status and the body of the reply.
+    pub fn put(&self, api_key: &str, path: &str, body: &Value) -> (u16, Value) {
+        let request = self.agent.put(self.url.clone() + path).content_type("application/json");
+        reply(request.header("authorization", format!("Bearer {api_key}")).send(body.to_string()))
+    }
+
     /// Posts a document, which must be accepted.
     pub fn post(&self, api_key: &str, path: &str, media_type: &str, document: &str) {
         let request = self.agent.post(self.url.clone() + path).content_type(media_type);

@@ -1,7 +1,8 @@
 //! Every process of a cluster is upgraded while clients of both versions pay.
 
-use tributary_client::RULES_MAX;
+use tributary_client::{ChainId, RULES_MAX, SetRules};
 
+use super::gateway::{Gateway, SERVE};
 use super::load::Load;
 use super::mixed::MixedCluster;
 use super::release::{FIRST, Release, SECOND, THIRD};
@@ -38,10 +39,20 @@ fn routers_and_relays_then_bft_validators_of_the_third_release_are_upgraded() {
     // They do not count payments by slot either.
     mixed.cluster.says("chain balance --dry-run --tolerance 1000", 0, &["Nothing needs to move"]);
     // After the second machine, every quorum has validators of both versions.
-    for machine in MACHINES.iter().chain(&[["shard-4", "hf-4"]]) {
+    for machine in &MACHINES {
         mixed.upgrade_drained(machine);
         load.wait_for_payments();
     }
+    // The nodes refuse an order that comes without the command's checks.
+    let order = [SetRules { chain: ChainId::new(1), version: RULES_MAX, limits: None }];
+    let refusal = tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let client = mixed.cluster.client().await.without_retries();
+        client.admin().order_rules(&order).await.unwrap_err().to_string()
+    });
+    assert!(refusal.contains("knows only version 8"), "{refusal}");
+    mixed.upgrade_drained(&["shard-4", "hf-4"]);
+    mixed.cluster.says("rules upgrade", 0, &["Chain 1 changed"]);
+    load.wait_for_payments();
     load.finish([&mixed.released, &mixed.today]);
     assert_eq!(mixed.cluster.json(&["evidence", "list"]), serde_json::json!([]));
 }
@@ -76,17 +87,38 @@ fn nodes_first(release: Release) {
     load.wait_for_payments();
     upgrade(&MACHINES[1]);
     upgrade(&MACHINES[2]);
+    if release == THIRD {
+        mixed.cluster.says("rules upgrade", 1, &["the router does not know"]);
+    }
     upgrade(&["router-1"]);
     // Old relays and clients go on under the newest rules.
-    let has_newest = release == THIRD && mixed.cluster.json(&["rules"])[0]["version"] == RULES_MAX;
-    mixed.cluster.says(
-        "rules upgrade",
-        0,
-        &[if has_newest { "already" } else { "Chain 1 changed" }],
-    );
+    mixed.cluster.says("rules upgrade", 0, &["Chain 1 changed"]);
+    if release != FIRST {
+        old_relays_router_and_gateway_go_on(&mixed);
+    }
     load.wait_for_payments();
     upgrade(&["relay-1", "relay-2"]);
     load.finish([&mixed.released, &mixed.today]);
+}
+
+fn old_relays_router_and_gateway_go_on(mixed: &MixedCluster) {
+    let MixedCluster { cluster, released, .. } = mixed;
+    // After this first notice, the relays must carry greetings.
+    let judge = cluster.run(&["keys", "new", &format!("{}/judge.key", cluster.dir())]);
+    cluster.says(&format!("regulators appoint court {}", judge.trim()), 0, &[]);
+    cluster.open_market();
+    std::fs::remove_file(cluster.path().join("router-1/upgraded")).expect("removed");
+    mixed.restart(&["router-1"]);
+    let create = ["api", "keys", "create", "old", "--scopes", "pay,read"];
+    let created = released.json(cluster.path(), &create);
+    let key = created["key"].as_str().expect("a key");
+    let gateway = Gateway::start(released.command("tributary", cluster.path(), SERVE));
+    let payment =
+        serde_json::json!({"payer": "ann", "payee": "shop", "amount": "1", "currency": "GBP"});
+    let (status, paid) = gateway.pay(key, "order 1", &payment);
+    assert_eq!(status, 201, "{paid}");
+    let (status, events) = gateway.get(key, "/v1/events");
+    assert_eq!(status, 200, "{events}");
 }
 
 fn nodes_last(release: Release) {

@@ -3,9 +3,11 @@
 
 use std::process::Command;
 
+use tributary_client::RULES_MAX;
 use tributary_testing::needs;
 
 use super::release::{Programs, THIRD, write_script};
+use super::stored::{read_json, unpack_cluster};
 use crate::cluster::{Cluster, program, scratch, shown, text};
 
 /// 2026-12-31T04:00:00Z, within an hour after it was stopped.
@@ -34,6 +36,48 @@ fn the_consortium_of_the_third_release_opens_whole_and_goes_on() {
         bash.args([script, launcher, data]).env("GLIBC_TUNABLES", "").output().expect("bash runs");
     let is_whole = output.status.success() && text(&output.stdout).starts_with("opened whole");
     assert!(is_whole, "{}", Programs::today().failure(&output));
+}
+
+#[test]
+fn the_consortium_of_the_third_release_votes_for_the_newest_rules_while_it_pays() {
+    let Some((mut cluster, said)) = unpack_cluster(THIRD) else { return };
+    let Some(released) = Programs::released(THIRD, &said) else { return };
+    if !cluster.set_clock(SOON_AFTER) {
+        return;
+    }
+    cluster.start(&[]);
+    let [old, today] = [released, Programs::today()].map(|it| it.with_clock_of(&cluster));
+    let [alpha, bravo] = ["alpha", "bravo"].map(|it| cluster.path().join("institutions").join(it));
+    let balance = || -> u64 {
+        today.json(&alpha, &["account", "dora"])["balance"].as_str().unwrap().parse().unwrap()
+    };
+    let (before, mut paid) = (balance(), 0);
+    let mut pay = || {
+        for programs in [&old, &today] {
+            paid += 1;
+            programs.run(&alpha, &["pay", "dora", "shop", "0.01", "--key", &format!("load {paid}")]);
+        }
+    };
+    std::thread::scope(|scope| {
+        let upgrade = scope.spawn(|| {
+            let proposal = today.json(&alpha, &["propose", "--", "rules", "upgrade"]);
+            today.run(&bravo, &["approve", proposal["id"].as_str().unwrap()]);
+        });
+        while !upgrade.is_finished() {
+            pay();
+        }
+    });
+    pay();
+    assert_eq!(balance(), before - paid);
+    let rules = old.json(&alpha, &["rules"]);
+    assert_eq!([0, 1, 2].map(|chain| rules[chain]["version"].clone()), [RULES_MAX; 3]);
+    assert!(old.json(&alpha, &["proposals", "list"]).to_string().contains("set_rules"));
+
+    let invoice = said.join("files/invoice.txt");
+    let line = "pay ann shop 10.00 --keep-key 400d --reference order-2026-12-100000 --document";
+    let again = Vec::from_iter(line.split(' ').chain([shown(&invoice), "--key", "order 1"]));
+    assert_eq!(today.json(&alpha, &again)["id"], read_json(&said.join("keyed.json"))["id"]);
+    today.run(&alpha, &["books"]);
 }
 
 mod long {

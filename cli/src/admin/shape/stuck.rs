@@ -8,7 +8,7 @@ use tributary_client::{
     AccountId, ChainId, Client, Move, Obstacle, ShapeView, Slot, SlotRange, StuckCause, StuckSlot,
 };
 use tributary_ledger::ChannelStatus;
-use tributary_ledger::rules_version::RULES_WITH_SEALED_PAGES;
+use tributary_ledger::rules_version::{RULES_WITH_GREETINGS, RULES_WITH_SEALED_PAGES};
 use tributary_routing::routing_account;
 
 use crate::accounts::names::HurriedLabels;
@@ -125,13 +125,17 @@ pub async fn why_never(
                 shape.routes.misplaced(rest).any(|(giver, to)| [giver, to.chain].contains(&chain))
             };
             let rules = client.admin().rules_where(is_involved).await?;
-            let is_new = |chain| {
-                rules
-                    .iter()
-                    .any(|it| it.chain == chain && it.value.version >= RULES_WITH_SEALED_PAGES)
-            };
-            let mut steps = shape.routes.misplaced(rest);
-            Some(match steps.find(|(giver, slots)| is_new(*giver) && !is_new(slots.chain)) {
+            let version =
+                |chain| rules.iter().find(|it| it.chain == chain).map_or(0, |it| it.value.version);
+            let to_older = shape.routes.misplaced(rest).find(|(giver, slots)| {
+                version(*giver) >= RULES_WITH_SEALED_PAGES && version(slots.chain) < version(*giver)
+            });
+            Some(match to_older {
+                Some((giver, slots)) if version(giver) >= RULES_WITH_GREETINGS => format!(
+                    "Chain {} has older rules, under which it takes no slots of chain {giver}. Run \
+                     `tributary rules upgrade`.",
+                    slots.chain
+                ),
                 Some((_, slots)) => format!(
                     "Chain {} has older rules, under which it takes only small slots. Run \
                      `tributary rules upgrade`.",

@@ -3,12 +3,16 @@
 //! A node of release 0.2 takes such a notice for a fault of the HF chain, and freezes the channel. Only a
 //! chain under version 8 is sure to have no such node. Any one notice raises every chain to that version.
 //! Later changes therefore ask only the HF chain, and a user chain that is down cannot stop them.
+//! From version 9, the HF chain itself refuses the first notice until every added chain has greeted it.
 
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 use tributary_chain::Action;
 use tributary_chain::compliance::ComplianceChange;
+use tributary_ledger::rules_version::RULES_WITH_GREETINGS;
+use tributary_types::ChainId;
 
-use crate::{Admin, AskError, ItemError};
+use crate::{Admin, AskError, ChannelWaitError, ItemError};
 
 impl<'a> Admin<'a> {
     /// After an error, the action must not be submitted.
@@ -29,14 +33,15 @@ impl<'a> Admin<'a> {
 
     async fn check_versions(self, needed: u64) -> Result<(), AskError> {
         let hf_chain = self.client.genesis().hf_chain();
-        let check = |chain, version| match version >= needed {
+        let check = |chain, version: u64, needed: u64| match version >= needed {
             true => Ok(()),
             false => Err(AskError::Refused(format!(
                 "nothing was changed: this needs newer rules, and chain {chain} has version {version}. \
                  Upgrade its nodes, and run `tributary rules upgrade` first"
             ))),
         };
-        check(hf_chain, self.rules_of(hf_chain).await?.value.version)?;
+        let hf_version = self.rules_of(hf_chain).await?.value.version;
+        check(hf_chain, hf_version, needed)?;
         if !self.could_send_first_notice().await? {
             return Ok(());
         }
@@ -50,7 +55,27 @@ impl<'a> Admin<'a> {
                      its version of the rules. Retry once it answers ({error})"
                 ))
             })?;
-            check(chain, rules.value.version)?;
+            check(chain, rules.value.version, needed)?;
+            if hf_version >= RULES_WITH_GREETINGS && self.client.genesis().chain(chain).is_none() {
+                check(chain, rules.value.version, RULES_WITH_GREETINGS)?;
+                hurried.admin().wait_for_greeting(chain).await.map_err(|error| {
+                    AskError::Refused(format!(
+                        "nothing was changed: the HF chain has not heard of the upgrade of chain \
+                         {chain}. Check the relays, and retry ({error})"
+                    ))
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The chain's greeting may be the answer to that of the HF chain, so this waits for both.
+    async fn wait_for_greeting(self, chain: ChainId) -> Result<(), ChannelWaitError> {
+        let (hf_chain, begin) = (self.client.genesis().hf_chain(), Instant::now());
+        for (from, to) in [(hf_chain, chain), (chain, hf_chain)] {
+            let channels = self.channels(from).await?.value;
+            let sent = channels.iter().find(|it| it.peer == to).map_or(0, |it| it.sent);
+            self.client.wait_until_received((from, to), sent, begin).await?;
         }
         Ok(())
     }

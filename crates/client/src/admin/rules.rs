@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tributary_chain::Action;
 use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules, TermLimits};
 use tributary_ledger::RulesView;
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::{RULES_MAX, RULES_OF_THIRD_RELEASE};
 use tributary_types::{ChainId, PaymentId};
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{Outcome, RouterReply, RouterRequest};
@@ -54,6 +54,9 @@ pub enum RulesError {
     /// A router or chain did not answer. Routers of release 0.1 refuse the request.
     #[error(transparent)]
     Ask(#[from] AskError),
+    /// An upgrade was to skip the HF chain, or an unknown one.
+    #[error("nothing is changed: chain {0} is no active user chain, so it cannot be skipped")]
+    NotSkippable(ChainId),
 }
 
 impl Admin<'_> {
@@ -80,7 +83,7 @@ impl Admin<'_> {
         Ok(all)
     }
 
-    pub(super) async fn rules_of(self, chain: ChainId) -> Result<AsOf<RulesView>, AskError> {
+    pub(crate) async fn rules_of(self, chain: ChainId) -> Result<AsOf<RulesView>, AskError> {
         let answer = self.client.read_as(chain, Query::Rules, "rules", |value| match value {
             AnswerValue::Rules(rules) => Some(rules),
             _ => None,
@@ -93,11 +96,12 @@ impl Admin<'_> {
     /// # Errors
     /// [`RulesError::Unready`], [`RulesError::Ask`].
     pub async fn check_rules_known(self) -> Result<(), RulesError> {
-        self.check_rules_known_where(|_| true).await
+        self.check_rules_known_where(RULES_MAX, |_| true).await
     }
 
     async fn check_rules_known_where(
         self,
+        needed: u64,
         is_wanted: impl Fn(ChainId) -> bool,
     ) -> Result<(), RulesError> {
         let deadline = Instant::now() + self.client.deadline();
@@ -117,7 +121,7 @@ impl Admin<'_> {
             for validator in self.validator_numbers(chain, asked).await? {
                 let answer = answers.iter().find(|it| (it.0, it.1) == (chain, validator));
                 let knows = answer.and_then(|answer| answer.2);
-                if knows < Some(RULES_MAX) {
+                if knows < Some(needed) {
                     unready.push(UnreadyReplica { chain, validator, knows });
                 }
             }
@@ -125,11 +129,23 @@ impl Admin<'_> {
         if !unready.is_empty() {
             return Err(RulesError::Unready(unready));
         }
-        if self.client.routers().is_old(deadline).await {
-            let reason = format!("the router does not know version {RULES_MAX} of the rules");
+        let router_knows = match needed > RULES_OF_THIRD_RELEASE {
+            true => self.router_knows_version_9(self.client.genesis().hf_chain()).await?,
+            false => !self.client.routers().is_old(deadline).await,
+        };
+        if !router_knows {
+            let reason = format!("the router does not know version {needed} of the rules");
             return Err(AskError::Refused(reason).into());
         }
         Ok(())
+    }
+
+    /// No message tells a router's version, so this sends one that only newer routers decode.
+    pub(crate) async fn router_knows_version_9(self, chain: ChainId) -> Result<bool, AskError> {
+        match self.client.read(chain, Query::AllActs(u64::MAX)).await {
+            Err(error) if error.is_undecodable() => Ok(false),
+            answer => answer.map(|_| true),
+        }
     }
 
     /// The chain is asked only if the router's topology differs from the genesis. So a chain without
@@ -165,8 +181,30 @@ impl Admin<'_> {
     /// # Errors
     /// Those of [`Admin::check_rules_known`].
     pub async fn orders_for_upgrade(self) -> Result<Vec<SetRules>, RulesError> {
-        self.check_rules_known().await?;
-        let old = self.rules().await?.into_iter().filter(|it| it.value.version < RULES_MAX);
+        self.orders_for_upgrade_without(&[]).await
+    }
+
+    /// As [`Admin::orders_for_upgrade`], but the skipped user chains are not asked, and keep their rules.
+    ///
+    /// # Errors
+    /// Those of [`Admin::check_rules_known`], and [`RulesError::NotSkippable`].
+    pub async fn orders_for_upgrade_without(
+        self,
+        skipped: &[ChainId],
+    ) -> Result<Vec<SetRules>, RulesError> {
+        let hf_chain = self.client.genesis().hf_chain();
+        for chain in skipped {
+            self.client.learn_added_chains().await?;
+            if *chain == hf_chain || !self.client.chain_ids().contains(chain) {
+                return Err(RulesError::NotSkippable(*chain));
+            }
+        }
+        let is_wanted = |chain: ChainId| !skipped.contains(&chain);
+        self.check_rules_known_where(RULES_MAX, is_wanted).await?;
+        let mut all = self.rules_where(is_wanted).await?;
+        // A chain below version 8 takes no ballot, so it comes before those that may need a resolution.
+        all.sort_by_key(|it| (it.chain == hf_chain, it.value.version >= RULES_OF_THIRD_RELEASE));
+        let old = all.into_iter().filter(|it| it.value.version < RULES_MAX);
         Ok(old.map(|it| SetRules { chain: it.chain, version: RULES_MAX, limits: None }).collect())
     }
 
@@ -194,7 +232,7 @@ impl Admin<'_> {
             return Ok(Vec::new());
         }
         let added: Vec<_> = added.iter().map(|it| it.chain).collect();
-        let unready = match self.check_rules_known_where(|it| added.contains(&it)).await {
+        let unready = match self.check_rules_known_where(version, |it| added.contains(&it)).await {
             Err(RulesError::Unready(unready)) => unready,
             checked => checked.map(|()| Vec::new())?,
         };

@@ -6,6 +6,7 @@ use tributary_chain::Action;
 use tributary_chain::charter::Charter;
 use tributary_chain::resolution::Ballot;
 use tributary_ledger::governance::{Act, GovernanceView, Inventory};
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_types::{ChainId, Hash, InstitutionId};
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -18,14 +19,16 @@ impl Admin<'_> {
     /// # Errors
     /// [`AskError`] if the chain does not answer. Programs of release 0.2 refuse the request.
     pub async fn governance(self, chain: ChainId) -> Result<AsOf<GovernanceView>, AskError> {
-        let (mut all, mut after) = (self.governance_page(chain, None).await?, None);
+        let is_whole = self.lists_newer_actions(chain).await?;
+        let query = if is_whole { Query::WholeGovernance } else { Query::Governance };
+        let (mut all, mut after) = (self.governance_page(chain, query(None)).await?, None);
         loop {
             let last = all.value.proposals.last().map(|(proposal, _)| proposal.hash);
             if last <= after {
                 return Ok(all);
             }
             after = last;
-            all.value.proposals.extend(self.governance_page(chain, after).await?.value.proposals);
+            all.value.proposals.extend(self.governance_page(chain, query(after)).await?.value.proposals);
         }
     }
 
@@ -35,7 +38,7 @@ impl Admin<'_> {
     /// [`AskError`] if the chain does not answer.
     pub async fn charter(self, chain: ChainId) -> Result<Option<Charter>, AskError> {
         let after_all = Some(Hash::from_bytes([u8::MAX; 32]));
-        Ok(self.governance_page(chain, after_all).await?.value.charter)
+        Ok(self.governance_page(chain, Query::Governance(after_all)).await?.value.charter)
     }
 
     /// All actions that this chain has executed by resolution, oldest first.
@@ -43,9 +46,10 @@ impl Admin<'_> {
     /// # Errors
     /// [`AskError`] if the chain does not answer.
     pub async fn acts(self, chain: ChainId) -> Result<Vec<Act>, AskError> {
+        let after = if self.lists_newer_actions(chain).await? { Query::AllActs } else { Query::Acts };
         let mut all = Vec::new();
         loop {
-            let query = Query::Acts(all.len() as u64);
+            let query = after(all.len() as u64);
             let page = self.client.read_as(chain, query, "acts", |value| match value {
                 AnswerValue::Acts(acts) => Some(acts),
                 _ => None,
@@ -126,12 +130,17 @@ impl Admin<'_> {
         self.commit_operation(operation(Action::Vote(Box::new(ballot)))).await.map(drop)
     }
 
+    /// The reads of release 0.3 leave out the actions that it cannot decode. Its routers know no others.
+    async fn lists_newer_actions(self, chain: ChainId) -> Result<bool, AskError> {
+        let is_newer = self.rules_of(chain).await?.value.version > RULES_OF_THIRD_RELEASE;
+        Ok(is_newer && self.router_knows_version_9(chain).await?)
+    }
+
     async fn governance_page(
         self,
         chain: ChainId,
-        after: Option<Hash>,
+        query: Query,
     ) -> Result<AsOf<GovernanceView>, AskError> {
-        let query = Query::Governance(after);
         let page = self.client.read_as(chain, query, "the charter", |value| match value {
             AnswerValue::Governance(view) => Some(*view),
             _ => None,

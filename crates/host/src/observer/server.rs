@@ -126,6 +126,10 @@ impl Handler for Server {
         Ok(encode(&reply.unwrap_or_else(RouterReply::Error)))
     }
 
+    fn reword_for_third_release(reply: Vec<u8>) -> Vec<u8> {
+        released::router_reply_for_third_release(reply)
+    }
+
     fn reword_for_released(reply: Vec<u8>) -> Vec<u8> {
         released::router_reply(reply)
     }

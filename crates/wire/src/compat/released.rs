@@ -11,12 +11,14 @@
 //!
 //! Those programs are also refused the proof of an operation or a code that they could not decode. Elsewhere they get
 //! an older code of the same class in place of a newer one, and `OutcomeUnknown` for `NotFinal`.
+//! Release 0.3 is only refused the proofs of operations that came after it.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tributary_chain::Operation;
 use tributary_ledger::KeptKey;
 use tributary_ledger::proof::OutcomeSubject;
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_types::codec::decode_exact;
 use tributary_types::{Amount, BlockHeight, ChainId, Decode as _, OutcomeCode, Receipt};
 
@@ -32,9 +34,10 @@ const REWORDED_TAGS: [u8; 2] = [3, 5];
 const NODE_SUBMITTED_TAG: u8 = 0;
 const ROUTER_OUTCOMES_TAG: u8 = 1;
 const ROUTER_SUBMITTED_TAG: u8 = 2;
-/// The newest rules that a released program knows.
+/// The newest rules that release 0.2 knows.
 const RELEASED_RULES: u64 = 7;
 const NEWER_PROOF: &str = "the proof of this operation needs programs that know rules version 8";
+const NEWEST_PROOF: &str = "the proof of this operation needs programs that know rules version 9";
 
 /// Each newer code, ascending, with the one that released programs get.
 const OLDER_CODES: [(OutcomeCode, OutcomeCode); 9] = [
@@ -59,7 +62,7 @@ pub fn node_reply(mut reply: Vec<u8>) -> Vec<u8> {
         replace_codes::<SubmittedHead>(&mut reply, Receipt::BYTES);
     }
     reword(reply, |decoded| match decoded {
-        NodeReply::Answer(answer) if has_newer_proof(&answer) => {
+        NodeReply::Answer(answer) if has_newer_proof(&answer, RELEASED_RULES) => {
             Some(NodeReply::Error(NodeError::Refused(NEWER_PROOF.to_owned())))
         }
         NodeReply::Answer(answer) => with_older_codes(answer).map(NodeReply::Answer),
@@ -82,12 +85,30 @@ pub fn router_reply(mut reply: Vec<u8>) -> Vec<u8> {
         _ => {}
     }
     reword(reply, |decoded| match decoded {
-        RouterReply::Answer(answer) if has_newer_proof(&answer) => {
+        RouterReply::Answer(answer) if has_newer_proof(&answer, RELEASED_RULES) => {
             Some(RouterReply::Error(RouterError::Refused(NEWER_PROOF.to_owned())))
         }
         RouterReply::Answer(answer) => with_older_codes(answer).map(RouterReply::Answer),
         RouterReply::Error(error) => Some(RouterReply::Error(as_text(error))),
         _ => None,
+    })
+}
+
+/// An encoded [`NodeReply`] in the form that release 0.3 knows.
+#[must_use]
+pub fn node_reply_for_third_release(reply: Vec<u8>) -> Vec<u8> {
+    reword(reply, |decoded: NodeReply| {
+        matches!(decoded, NodeReply::Answer(it) if has_newer_proof(&it, RULES_OF_THIRD_RELEASE))
+            .then(|| NodeReply::Error(NodeError::Refused(NEWEST_PROOF.to_owned())))
+    })
+}
+
+/// An encoded [`RouterReply`] in the form that release 0.3 knows.
+#[must_use]
+pub fn router_reply_for_third_release(reply: Vec<u8>) -> Vec<u8> {
+    reword(reply, |decoded: RouterReply| {
+        matches!(decoded, RouterReply::Answer(it) if has_newer_proof(&it, RULES_OF_THIRD_RELEASE))
+            .then(|| RouterReply::Error(RouterError::Refused(NEWEST_PROOF.to_owned())))
     })
 }
 
@@ -181,10 +202,10 @@ fn reword<T: Serialize + DeserializeOwned>(reply: Vec<u8>, change: fn(T) -> Opti
     decode(&reply).ok().and_then(change).map_or(reply, |changed| encode(&changed))
 }
 
-fn has_newer_proof(answer: &Answer) -> bool {
+fn has_newer_proof(answer: &Answer, known_rules: u64) -> bool {
     let AnswerValue::OutcomeProof(Some(proof)) = &answer.value else { return false };
-    let is_newer = |it: &Operation| it.action.info().first_rules > RELEASED_RULES;
-    proof.receipt.code.first_rules() > RELEASED_RULES
+    let is_newer = |it: &Operation| it.action.first_rules() > known_rules;
+    proof.receipt.code.first_rules() > known_rules
         || matches!(&proof.subject, OutcomeSubject::Operation(operation) if is_newer(operation))
 }
 

@@ -75,11 +75,7 @@ impl Draft {
             "validators" => validators(visit).await,
             "engine" => engine(visit).await,
             "amendment" => amendment(visit).await,
-            "upgrade" => {
-                let orders = patient_client(visit).admin().orders_for_upgrade().await;
-                let warnings = vec!["There is no way back to older rules or programs.".to_owned()];
-                Ok(Self { warnings, ..of_rules(orders, "rules upgrade".to_owned())? })
-            }
+            "upgrade" => upgrade(visit).await,
             "abort" => {
                 let order = abort::Order::in_address(visit).await?;
                 let warnings = vec![order.effect.to_owned()];
@@ -92,6 +88,22 @@ impl Draft {
 
 pub fn needs_charter() -> Failure {
     Failure::wrong("This cluster has no charter, so nothing can be proposed.")
+}
+
+async fn upgrade(visit: &Visit) -> Outcome<Draft> {
+    let client = patient_client(visit);
+    let mut draft = of_rules(client.admin().orders_for_upgrade().await, "rules upgrade".to_owned())?;
+    draft.warnings.push("There is no way back to older rules or programs.".to_owned());
+    let hf_chain = client.genesis().hf_chain();
+    for chain in client.chain_ids() {
+        if chain != hf_chain && client.admin().charter(chain).await?.is_none() {
+            draft.actions.retain(|it| it.chain(hf_chain) != chain);
+            draft.warnings.push(format!(
+                "Chain {chain} has not received the charter. The former operator must upgrade it."
+            ));
+        }
+    }
+    Ok(draft)
 }
 
 async fn asset(visit: &Visit) -> Outcome<Draft> {

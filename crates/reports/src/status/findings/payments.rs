@@ -76,7 +76,8 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
 pub fn frozen_channel(from: ChainId, to: ChainId) -> Finding {
     let text = format!(
         "chain {to} takes no messages of chain {from}, which has broken a rule. Keep the data of \
-         both, and compare their books."
+         both, and compare their books. If a node of chain {to} ran release 0.2, upgrade it and run \
+         `tributary rules upgrade`."
     );
     Finding::error(format!("channel {from} {to}"), text).with_command("tributary chains list")
 }
