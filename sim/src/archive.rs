@@ -39,6 +39,8 @@ pub struct Archive {
     pub exchanges: Vec<ArchivedPayment>,
     /// Committed payments to merchants in blocks that a restore has lost.
     pub lost: Vec<ArchivedPayment>,
+    /// Committed redeems in such blocks.
+    pub lost_redeems: Vec<ArchivedPayment>,
 }
 
 #[derive(Default)]
@@ -137,6 +139,11 @@ impl Archive {
 }
 
 impl ArchivedPayment {
+    #[must_use]
+    pub fn is_committed_redeem(&self) -> bool {
+        self.payment.kind == PaymentKind::Redeem && self.receipt.code.is_committed()
+    }
+
     #[must_use]
     pub fn proof(&self) -> Option<ProvedPayment> {
         self.outcome_proof()?.into_payment()

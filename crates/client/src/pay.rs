@@ -23,5 +23,6 @@ pub(crate) mod attempts;
 pub(crate) mod batches;
 pub(crate) mod lookup;
 pub(crate) mod reasons;
+mod corrections;
 mod rest;
 mod voids;

@@ -9,7 +9,7 @@ use sqlx::{AnyConnection, AssertSqlSafe, Executor as _, SqlSafeStr as _};
 
 use crate::error::{Error, Result};
 
-pub(crate) const MIGRATIONS: [(&str, &str); 12] = [
+pub(crate) const MIGRATIONS: [(&str, &str); 13] = [
     ("base", include_str!("../migrations/1-base.sql")),
     ("names", include_str!("../migrations/2-names.sql")),
     ("texts", include_str!("../migrations/3-texts.sql")),
@@ -22,6 +22,7 @@ pub(crate) const MIGRATIONS: [(&str, &str); 12] = [
     ("alerts", include_str!("../migrations/10-alerts.sql")),
     ("between institutions", include_str!("../migrations/11-between-institutions.sql")),
     ("withdrawal events", include_str!("../migrations/12-withdrawal-events.sql")),
+    ("withdrawal proofs", include_str!("../migrations/13-withdrawal-proofs.sql")),
 ];
 
 /// The server ends the session of a client that vanishes during a migration, and nobody queues behind

@@ -158,6 +158,17 @@ impl Database {
         Ok(self.execute(marked).await? == 1)
     }
 
+    /// The first proof stays.
+    pub async fn keep_withdrawal_proof(&self, id: &str, proof: Vec<u8>) -> Result<()> {
+        let insert = "INSERT INTO withdrawal_proofs VALUES (?, ?) ON CONFLICT DO NOTHING";
+        self.execute(sql!(insert, id, proof)).await.map(drop)
+    }
+
+    pub async fn withdrawal_proof(&self, id: &str) -> Result<Option<Vec<u8>>> {
+        let row = self.row(sql!("SELECT proof FROM withdrawal_proofs WHERE id = ?", id)).await?;
+        row.map(|it| it.get(0)).transpose()
+    }
+
     /// `false` if it may have been sent, and `must_be_unsent`.
     pub async fn begin_return(&self, id: &str, must_be_unsent: bool) -> Result<bool> {
         let mut begun = sql!("UPDATE withdrawals SET is_returning = 1 WHERE id = ?", id);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::AccountStatus;
 use tributary_chain::epoch::ShortId;
 use tributary_chain::signers::{
-    JointSignature, KeyReset, Signers, SignersChange, SignersError, SignersOrder, joint_message,
+    JointSignature, KeyReset, SEVERAL_SIGNERS, Signers, SignersChange, SignersError, SignersOrder, joint_message,
 };
 use tributary_chain::terms::Terms;
 use tributary_types::payment::Payment;
@@ -65,7 +65,20 @@ impl Core {
             self.accounts.get(account).filter(|it| it.status != AccountStatus::Closed)?.owner?;
         let first =
             || AccountSigners { account, version: 0, signers: Signers::single(owner), reset: None };
-        Some(self.signers.get(account.get()).cloned().unwrap_or_else(first))
+        // A return can reopen an account whose signers were forgotten. Its institution then sets new ones.
+        let is_single = owner != SEVERAL_SIGNERS || !self.rules.version.has_corrections;
+        self.signers.get(account.get()).cloned().or_else(|| is_single.then(first))
+    }
+
+    /// Whether an account that is being closed keeps its row, for a return that may reopen it. Such rows
+    /// take at most half of an institution's quota. A reset ends, because nobody could object to it.
+    pub(crate) fn keep_signers_of_closed(&mut self, account: AccountId) -> bool {
+        let is_kept = self.rules.version.has_corrections
+            && self.signers.has_room(account.institution(), SIGNED_ACCOUNTS_OF_INSTITUTION_MAX / 2);
+        if is_kept && let Some(row) = self.signers.get_mut(account.get()) {
+            row.reset = None;
+        }
+        is_kept
     }
 
     /// Whether the payer's signers have signed. `false` if it has none. The chain will keep the payment's
@@ -200,7 +213,7 @@ impl Core {
     /// Whether the row is well-formed, and belongs to an account that is here and has its owner.
     pub(crate) fn fits_its_account(&self, row: &AccountSigners) -> bool {
         let account =
-            self.accounts.get(row.account).filter(|it| it.status != AccountStatus::Closed);
+            self.accounts.get(row.account).filter(|it| it.status != AccountStatus::Closed || self.rules.version.has_corrections);
         account.is_some_and(|it| it.owner == Some(row.signers.owner()))
             && row.signers.validate_form().is_ok()
             && row.reset.as_ref().is_none_or(|it| it.request.signers.validate_form().is_ok())
@@ -214,7 +227,7 @@ impl From<SignersError> for Refusal {
     }
 }
 
-/// A row goes when its account is closed.
+/// A row never expires. Only a move or the closing of its account removes it.
 impl Entry for AccountSigners {
     type Key = u128;
     const COUNT_MAX: usize = SIGNED_ACCOUNTS_MAX;

@@ -29,6 +29,8 @@ pub enum Link {
     SeizedBy(PaymentId),
     /// It is a leg of the exchange that was submitted under this id.
     ExchangeOf(PaymentId),
+    /// An `issue` returns this `redeem`, or a `redeem` books it again after a restore has lost it.
+    CorrectionOf(PaymentId),
 }
 
 /// Which outcome of a leg of an exchange a receipt is. A leg that comes back has a refusal, and so no link.
@@ -63,6 +65,7 @@ impl Link {
             Self::FeeOf(id) => detail(4, id),
             Self::SeizedBy(id) => detail(5, id),
             Self::ExchangeOf(id) => ExchangeStep::Accepted.to_detail(id),
+            Self::CorrectionOf(id) => detail(10, id),
         }
     }
 }
@@ -88,6 +91,7 @@ impl Receipt {
             4 => Some(Link::FeeOf(id)),
             5 => Some(Link::SeizedBy(id)),
             6..=9 => Some(Link::ExchangeOf(id)),
+            10 => Some(Link::CorrectionOf(id)),
             _ => None,
         }
     }
@@ -111,7 +115,7 @@ impl Receipt {
             Some(Link::ExchangeOf(item)) => {
                 item != id && self.exchange_step() == Some(ExchangeStep::Accepted)
             }
-            Some(Link::RefundOf(_) | Link::CaptureOf(_)) | None => false,
+            Some(Link::RefundOf(_) | Link::CaptureOf(_) | Link::CorrectionOf(_)) | None => false,
         }
     }
 }

@@ -268,7 +268,7 @@ pub async fn unfreeze_customer(
 
 /// Close a customer
 ///
-/// It must be empty, and stays closed for good. Scope `accounts`.
+/// It must be empty. Only a returned withdrawal reopens it, as frozen. Scope `accounts`.
 #[utoipa::path(post, path = "/v1/customers/{customer}/close", tag = "accounts", params(("customer" = String, Path, description = "A name or an id.")), responses(
     (status = 200, body = StatusOfAccount, description = "It is closed."),
 ))]

@@ -35,7 +35,8 @@ impl Account {
     pub(crate) fn keys(&self) -> Option<Keys> {
         let owner = self.owner.filter(|_| self.status != AccountStatus::Closed)?;
         let signers = Signers { keys: vec![owner], threshold: 1, reset_delay_ms: None };
-        self.changed_keys.clone().or(Some(Keys { changes: 0, signers, reset: None }))
+        let first = Keys { changes: 0, signers, reset: None };
+        self.changed_keys.clone().or((owner != SEVERAL_SIGNERS).then_some(first))
     }
 }
 

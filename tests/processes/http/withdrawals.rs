@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tributary_client::{SigningKey, wall_clock};
+use tributary_client::{ChainId, SetRules, SigningKey, wall_clock};
 
 use super::{Api, Reply, new_key, payment, with};
 use crate::backup::Vault;
-use crate::cluster::{Cluster, SMALL, wait_until};
+use crate::cluster::{Cluster, SMALL, scratch, wait_until};
+use crate::versions::{Programs, THIRD};
 
 const DAY_SECONDS: u64 = 24 * 3_600;
 
@@ -56,9 +57,19 @@ fn race(gateways: &[Api; 2], status: u16, send: impl Fn(&Api) -> Reply + Sync) -
     replies[0].field("id")
 }
 
+/// Under version 8 of the rules, a frozen or closed account refuses a return.
+fn cluster_without_corrections() -> Cluster {
+    let cluster = Cluster::up(&[SMALL, &["--old-rules"]].concat());
+    let rules = [1, 2, 3].map(|it| SetRules { chain: ChainId::new(it), version: 8, limits: None });
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        cluster.client().await.admin().order_rules(&rules).await.unwrap();
+    });
+    cluster
+}
+
 #[test]
 fn two_gateways_and_an_old_database_move_the_money_once() {
-    let cluster = Cluster::up(SMALL);
+    let cluster = cluster_without_corrections();
     let Some(postgres) = cluster.use_postgres() else { return };
     cluster.open_market();
     let mut gateways = [(); 2].map(|()| Api::start(&cluster, &[]));
@@ -123,6 +134,7 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     api.ann_has(10_000);
     an_owner_signs(api);
     a_refused_cancellation_can_still_be_sent(api);
+    the_upgrade_lets_an_owed_return_reopen_its_account(&gateways, &cluster);
     a_merchant_reads_only_its_own(&mut gateways[1], &cluster, &id);
 }
 
@@ -176,6 +188,14 @@ fn a_refused_cancellation_can_still_be_sent(api: &Api) {
     api.step(id, "return").has_problem(402, "credit_account_closed");
     assert_eq!(api.steps(&format!("after={before}"), id), ["sent", "owed"]);
     assert_eq!(api.withdrawn("owed=true"), [8]);
+}
+
+fn the_upgrade_lets_an_owed_return_reopen_its_account(gateways: &[Api; 2], cluster: &Cluster) {
+    cluster.run(&["rules", "upgrade"]);
+    let owed = gateways[0].get("/v1/withdrawals?owed=true").json;
+    let id = race(gateways, 200, |api| api.step(owed["data"][0]["id"].as_str().unwrap(), "return"));
+    cluster.says(&format!("withdrawals return {id}"), 0, &["account is frozen", "not done again"]);
+    gateways[0].get("/v1/customers/bob").is(200, &json!({"status": "frozen", "balance": "8"}));
 }
 
 fn an_owner_signs(api: &Api) {
@@ -241,17 +261,22 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
     api.step(&unsent, "sent").has_problem(422, "wrong_state");
     api.step(&uncovered, "return").has_problem(422, "wrong_state");
     api.step(&uncovered, "rebook").has_problem(402, "insufficient_funds");
+    api.get(&format!("/v1/withdrawals/{uncovered}"))
+        .is(200, &json!({"is_owed": false, "rebooking_refusal": "insufficient_funds"}));
     api.ann_has(9_997);
     cluster.run(&["pay", "issuer", "ann", "200.00"]);
     let again =
         api.withdraw("4", 4).is(201, &json!({"id": repeated, "state": "sent", "is_lost": false}));
     api.get(&format!("/v1/payments/{}", again.field("payment")))
         .is(200, &json!({"metadata": null}));
+    cluster.run(&["accounts", "freeze", "ann"]);
     cluster.says(&format!("withdrawals rebook {uncovered}"), 0, &["sent 200.00 GBP"]);
     let texts = json!({"reference_text": "payout-2026-12-100000", "metadata": {"iban": "GB33"}});
     for id in [&kept, &return_lost, &repeated, &both_lost, &uncovered] {
         api.step(id, "rebook").is(200, &json!({"is_lost": false})).is(200, &texts);
     }
+    cluster.run(&["accounts", "unfreeze", "ann"]);
+    the_third_release_replays(&cluster, [("return", &return_lost), ("rebook", &uncovered)]);
     api.step(&both_lost, "return").is(200, &json!({"replayed": true}));
     assert_eq!(api.withdrawn("lost=true"), [16]);
     api.ann_has(9_995);
@@ -268,6 +293,16 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
     api.step(&return_lost, "return").is(200, &json!({"state": "returned", "replayed": true}));
     api.withdraw("1", 1).is(201, &json!({"state": "sent", "is_lost": false, "replayed": true}));
     api.ann_has(9_992);
+}
+
+/// It knows no proofs, but finds these steps under the same keys.
+fn the_third_release_replays(cluster: &Cluster, steps: [(&str, &String); 2]) {
+    let scratch = scratch();
+    let Some(released) = Programs::released(THIRD, scratch.path()) else { return };
+    for (step, id) in steps {
+        let done = released.json(cluster.path(), &["withdrawals", step, id.as_str()]);
+        assert_eq!(done["replayed"], true, "{done}");
+    }
 }
 
 /// A payment of one penny brings the chain's time forward, by an hour with each block.

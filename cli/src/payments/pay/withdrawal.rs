@@ -7,12 +7,12 @@ use anyhow::{Context as _, Result, anyhow};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use tributary_client::{AmountText, AskError, Client, PayError, reference_of};
+use tributary_client::{AccountId, AccountStatus, AmountText, AskError, Client, OutcomeCode, PayError, reference_of};
 use tributary_reports::party_word;
 use tributary_reports::texts::{self, SentTexts};
 use tributary_reports::withdrawals::{
-    Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId, WithdrawalRequest,
-    WithdrawalState, Withdrawals,
+    PLANNED_AGAIN, Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId, WithdrawalRequest,
+    WithdrawalState, Withdrawals, recall_advice,
 };
 
 use crate::accounts::names::{Found, HurriedLabels, Name, find_customer, find_merchant};
@@ -49,6 +49,7 @@ const COLUMNS: &[&str] = &[
     "texts",
     "is_owed",
     "return_refusal",
+    "rebooking_refusal",
 ];
 const IN_TABLE: &[&str] =
     &["state", "amount", "account", "reference_text", "bank_reference", "requested_at", "id"];
@@ -147,10 +148,23 @@ pub struct ListArguments {
 }
 
 pub async fn run(root: &Path, command: &WithdrawalCommand, format: Format) -> Result<ExitCode> {
-    execute(root, command, format)
-        .await
-        .map(|()| ExitCode::SUCCESS)
-        .map_err(|error| explained(error, command))
+    let mut result = Box::pin(execute(root, command, format)).await;
+    let refusal = result.as_ref().err().and_then(|it| refusal_in(it.downcast_ref()?));
+    if matches!(command, WithdrawalCommand::Return { .. } | WithdrawalCommand::Rebook { .. })
+        && refusal.is_some_and(|code| PLANNED_AGAIN.contains(&code))
+    {
+        result = Box::pin(execute(root, command, format)).await;
+    }
+    result.map(|()| ExitCode::SUCCESS).map_err(|error| explained(error, command))
+}
+
+fn refusal_in(error: &WithdrawalError) -> Option<OutcomeCode> {
+    let WithdrawalError::Pay(failure) = error else { return None };
+    match &**failure {
+        PayError::Refused { code, .. } => Some(*code),
+        PayError::NotAccepted { outcome, .. } => outcome.as_ref().map(|it| it.receipt.code),
+        PayError::Pending { .. } | PayError::Unknown { .. } => None,
+    }
 }
 
 async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Result<()> {
@@ -178,11 +192,19 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
         WithdrawalCommand::Return { id, unsent, texts } => {
             // Wrong texts must fail before the return begins.
             let texts = texts.sent(None)?;
-            book(all, root, *id, all.plan_return(*id, *unsent).await?, &texts).await?
+            let one = book(all, root, *id, all.plan_return(*id, *unsent).await?, &texts).await?;
+            tell_if_frozen(&client, one.account).await;
+            one
         }
         WithdrawalCommand::Rebook { id, signatures } => {
             let step = all.plan_rebooking(*id).await?;
-            all.carry_out(*id, signed(&client, root, step, signatures).await?).await?
+            let advice = recall_advice(&step);
+            let booked = all.carry_out(*id, signed(&client, root, step, signatures).await?).await;
+            let refusal = booked.as_ref().err().and_then(refusal_in);
+            if let (Some(advice), Some(OutcomeCode::InsufficientFunds)) = (advice, refusal) {
+                tell(&format!("note: {advice}."));
+            }
+            booked?
         }
     };
     match command {
@@ -198,6 +220,20 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
     let (rows, documents) = table(all, root, &[one], format).await;
     super::print_after_paying(format, &rows, &documents[0]);
     Ok(())
+}
+
+/// The return is booked, so a failed read must not change the exit code.
+async fn tell_if_frozen(client: &Client, account: AccountId) {
+    if !account.is_user() {
+        return;
+    }
+    match client.account(account).await {
+        Ok(Some(it)) if it.value.status == AccountStatus::Frozen => tell(
+            "The account is frozen. To pay the money out, run `customers reopen` and withdraw again.",
+        ),
+        Ok(_) => {}
+        Err(error) => tell(&format!("warning: cannot read whether the account is frozen: {error}")),
+    }
 }
 
 /// Exit code 1 must not stand for a step that may have been made.
@@ -329,6 +365,7 @@ async fn table(
             "is_recovered": it.is_recovered,
             "is_owed": it.is_owed,
             "return_refusal": it.return_refusal.map(|code| code.as_str()),
+            "rebooking_refusal": it.rebooking_refusal.map(|code| code.as_str()),
             "account": labels.of(it.account).await,
             "account_type": party_word(it.account),
             "amount": it.amount,

@@ -89,6 +89,9 @@ fn verb_of(purpose: &Purpose, payment: &Payment, is_approval: bool) -> Result<St
     Ok(match purpose {
         Purpose::Plain | Purpose::Split(_) => "Pay".to_owned(),
         Purpose::Hold { duration_ms } => format!("Hold for {}", period_text(*duration_ms)),
+        Purpose::Refund(_) if payment.credit.class().may_be_negative() => {
+            "Rebook a withdrawal".to_owned()
+        }
         Purpose::Refund(_) if payment.debit.is_user() => "Return a transfer".to_owned(),
         Purpose::Refund(_) if is_approval => "Refund".to_owned(),
         _ => bail!("a refund, capture or void needs no signature"),

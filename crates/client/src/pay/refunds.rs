@@ -183,7 +183,7 @@ impl Client {
             && self.access().covers(payment.credit)
     }
 
-    fn proved_payment(
+    pub(super) fn proved_payment(
         &self,
         chain: ChainId,
         id: PaymentId,

@@ -4,6 +4,8 @@
 //! leg of a split, a refund when it arrives and again when it has waited, and a transfer on both
 //! its chains. A rule about who may pay whom therefore belongs here and nowhere else. Policies read
 //! amounts and balances too, and have [a check of their own](crate::features::compliance).
+//!
+//! The return or rebooking of a withdrawal passes `Core::find_corrected` instead.
 
 use tributary_chain::AccountStatus;
 use tributary_chain::charter::Charter;
@@ -90,6 +92,26 @@ impl Core {
             self.compliance.restrictions.check(payment)?;
         }
         Ok(check_payee_is_active(payment, self.governance.get().charter.as_ref())?)
+    }
+
+    /// As [`Core::find_parties`], for a correction. Any payee takes the money. Of the payer's freezes,
+    /// only a regulator's block counts.
+    pub(crate) fn find_corrected<D: PartyRow, C: PartyRow>(
+        &self,
+        payment: &Payment,
+        payers: &Table<D>,
+        payees: &Table<C>,
+    ) -> Result<(u32, u32), Refusal> {
+        let from = payers.debit_row(payment.debit, None)?;
+        let to = payees.credit_row(payment.credit, None)?;
+        let open = |party: Party| Party { status: AccountStatus::Open, ..party };
+        let payer = payers.row(from).party();
+        let payer = if payer.status == AccountStatus::Frozen { open(payer) } else { payer };
+        check_accounts(payment, Some(payer), Some(open(payees.row(to).party())))?;
+        match payment.kind {
+            PaymentKind::Redeem => self.compliance.restrictions.check(payment).map(|()| (from, to)),
+            _ => Ok((from, to)),
+        }
     }
 
     /// Finds both parties in their tables and checks them. Returns their row numbers.

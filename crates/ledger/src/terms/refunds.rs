@@ -33,6 +33,10 @@ use crate::shape::Group;
 use crate::state::Core;
 use crate::user::UserChain;
 
+/// A lost `redeem` counts as rebooked under this leg of its id. The id itself stays free for the return
+/// of a rebooking that has reused it.
+pub(super) const REBOOKED_LEG: u16 = u16::MAX;
+
 /// A payment that has refunds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefundedPayment {
@@ -142,14 +146,14 @@ impl UserChain {
 }
 
 /// The proved payment, if it is committed, and neither a seizure nor a leg of an exchange.
-fn refundable(proved: &ProvedPayment) -> Option<Payment> {
+pub(super) fn refundable(proved: &ProvedPayment) -> Option<Payment> {
     let is_excluded =
         matches!(proved.receipt.link(), Some(Link::SeizedBy(_) | Link::ExchangeOf(_)));
     proved.record.parse().ok().filter(|_| proved.receipt.code.is_committed() && !is_excluded)
 }
 
 /// Whether `original` has moved money the opposite way of `refund`.
-fn is_opposite(original: &Payment, refund: &Payment) -> bool {
+pub(super) fn is_opposite(original: &Payment, refund: &Payment) -> bool {
     (original.kind, original.debit, original.credit, original.asset)
         == (refunded_kind(refund), refund.credit, refund.debit, refund.asset)
 }
@@ -158,6 +162,7 @@ fn is_opposite(original: &Payment, refund: &Payment) -> bool {
 const fn refunded_kind(refund: &Payment) -> PaymentKind {
     match refund.kind {
         PaymentKind::Transfer => PaymentKind::Transfer,
+        PaymentKind::Issue => PaymentKind::Redeem,
         _ => PaymentKind::Payment,
     }
 }
@@ -173,7 +178,17 @@ impl Core {
         time: TimeMs,
     ) -> Result<RefundedPayment, Refusal> {
         let original = original.filter(|(it, _)| is_opposite(it, refund));
-        let (original, block_time) = original.ok_or(OutcomeCode::NotRefundable)?;
+        self.sum_after(refund, original.ok_or(OutcomeCode::NotRefundable)?, refunded_before, time)
+    }
+
+    /// Adds the amount of `refund` to the sum of a payment, if its period, its rest and the table allow that.
+    pub(super) fn sum_after(
+        &self,
+        refund: &Payment,
+        (original, block_time): (Payment, TimeMs),
+        refunded_before: Option<Amount>,
+        time: TimeMs,
+    ) -> Result<RefundedPayment, Refusal> {
         let (id, payer, merchant) = (original.id, refund_account(&original), original.credit);
         let paid = refund_time(&original, block_time);
         if paid <= self.refund_cutoff(time, |slots| slots.has_user(payer)) {
@@ -194,7 +209,7 @@ impl Core {
             return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
         }
         if self.terms.refunded.get((payer.get(), id.get())).is_none()
-            && !self.has_room_for_refunded(refund.debit.institution(), known.is_some())
+            && !self.has_room_for_refunded(merchant.institution(), known.is_some())
         {
             return Err(OutcomeCode::LimitReached.into());
         }
@@ -223,6 +238,10 @@ impl Core {
         if let Some(original) = original {
             let key = (refund_account(&original).get(), original.id.get());
             self.terms.sealed.log(LogId::Refunded).add_reads(key, reads);
+            if original.kind == PaymentKind::Redeem {
+                let rebooked = (key.0, original.id.leg(REBOOKED_LEG).get());
+                self.terms.sealed.log(LogId::Refunded).add_reads(rebooked, reads);
+            }
         }
     }
 
@@ -327,13 +346,23 @@ impl Ledger {
         let is_returned = rules.version.has_returns
             && record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer)
             || rules.version.has_exchanges && receipt.exchange_step().is_some();
-        let is_trusted_peer = (self.core.shape.has_moves() || is_returned)
+        let is_corrected = rules.version.has_corrections
+            && record.parse().is_ok_and(|it| it.kind == PaymentKind::Redeem);
+        let may_be_of_peer = match is_corrected {
+            // A restore may have lost the customer's move too.
+            true => ![rules.chain, header.chain].contains(&rules.hf_chain),
+            false => self.core.shape.has_moves() || is_returned,
+        };
+        let is_trusted_peer = may_be_of_peer
             && self.core.channels.inbox(header.chain).is_some_and(|it| it.evidence().is_none());
         if header.chain != rules.chain && !is_trusted_peer {
             return None;
         }
         let signed = descendants.last().unwrap_or(header);
-        self.epochs().check(header).ok()?;
+        // A correction checks the epoch itself, because a rebooking needs a lost block.
+        if !is_corrected {
+            self.epochs().check(header).ok()?;
+        }
         let validators = self.core.set_with_hash(header.chain, &signed.validator_set)?;
         let is_in_block = !receipt.replay
             && header.receipts_root == receipts_root(tree)

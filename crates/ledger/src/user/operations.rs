@@ -64,7 +64,7 @@ impl UserChain {
             return Err(OutcomeCode::AccountNotEmpty.into());
         }
         core.accounts.row_mut(number).status = set.status;
-        if set.status == AccountStatus::Closed {
+        if set.status == AccountStatus::Closed && !core.keep_signers_of_closed(set.account) {
             core.signers.remove(set.account.get());
         }
         Ok(())

@@ -77,6 +77,11 @@ fn refund_of_last(world: &World, chain: ChainId) -> Option<Terms> {
     terms(Purpose::Refund(Box::new(RefundTerms { refunded_before: None, original })))
 }
 
+/// The `issue` that returns all of a `redeem`.
+fn return_of(world: &mut World, redeem: &Payment) -> Payment {
+    world.payment(PaymentKind::Issue, redeem.credit, redeem.debit, redeem.amount.get())
+}
+
 fn named(receipt: Receipt) -> Option<ChainId> {
     if let Detail::MovedTo(chain, _) = receipt.detail() { Some(chain) } else { None }
 }

@@ -9,6 +9,7 @@
 //! database adds which withdrawals exist, and which were sent. From the beginning of a return until its
 //! `issue` commits, a withdrawal is *owed* to its account.
 
+mod corrections;
 mod follow;
 mod id;
 mod read;
@@ -23,6 +24,7 @@ use tributary_client::{
 };
 use tributary_database::Database;
 
+pub use self::corrections::{PLANNED_AGAIN, recall_advice};
 pub use self::id::WithdrawalId;
 pub use self::steps::{Step, WithdrawalRequest};
 pub use tributary_database::withdrawals::WithdrawalState;
@@ -55,6 +57,8 @@ pub struct Withdrawal {
     pub is_owed: bool,
     /// Why the ledger has refused the last attempt at its return.
     pub return_refusal: Option<OutcomeCode>,
+    /// Why the ledger has refused the last attempt to book its lost `redeem` again.
+    pub rebooking_refusal: Option<OutcomeCode>,
     pub requested: TimeMs,
     pub sent: Option<TimeMs>,
     pub returned: Option<TimeMs>,

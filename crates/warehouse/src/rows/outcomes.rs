@@ -195,6 +195,7 @@ impl Outcome {
             Some(Link::FeeOf(id)) => Some(("fee_of", text::id(id))),
             Some(Link::SeizedBy(id)) => Some(("seized_by", text::id(id))),
             Some(Link::ExchangeOf(id)) => Some(("exchange_of", text::id(id))),
+            // A correction's link stays in `detail`, because release 0.3 cannot parse a new word.
             _ => None,
         };
         let has_detail = link.is_none() && !receipt.detail.is_zero();

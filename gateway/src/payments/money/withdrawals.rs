@@ -2,8 +2,8 @@
 
 use tributary_client::{AccountId, Amount, AssetId, OutcomeCode, reference_of};
 use tributary_reports::withdrawals::{
-    Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId, WithdrawalPage,
-    WithdrawalRequest, Withdrawals,
+    PLANNED_AGAIN, Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId, WithdrawalPage,
+    WithdrawalRequest, Withdrawals, recall_advice,
 };
 
 use super::{Annotation, checked_text};
@@ -79,8 +79,16 @@ impl Caller {
 
     pub async fn rebook_withdrawal(&self, id: WithdrawalId) -> Result<Withdrawal, Problem> {
         self.require(Scope::Admin)?;
-        let step = self.withdrawals_by(&self.client()).plan_rebooking(id).await?;
-        self.book(id, self.submission_of(step, Identity::derived(None)).await?).await
+        with_second_plan(|| async move {
+            let step = self.withdrawals_by(&self.client()).plan_rebooking(id).await?;
+            let advice = recall_advice(&step);
+            let redeem = self.submission_of(step, Identity::derived(None)).await?;
+            self.book(id, redeem).await.map_err(|problem| match advice {
+                Some(it) if has_code(&problem, OutcomeCode::InsufficientFunds) => problem.and(it),
+                _ => problem,
+            })
+        })
+        .await
     }
 
     pub(crate) async fn return_withdrawal_with(
@@ -95,13 +103,16 @@ impl Caller {
             let found = self.withdrawals_by(&self.client()).get(id).await?;
             self.check_amount(found.amount, self.currency(found.asset).await?)?;
         }
-        let step = self.withdrawals_by(&self.client()).plan_return(id, must_be_unsent).await?;
-        let issue = self.submission_of(step, Identity::derived(None)).await?;
-        let booked = self.book(id, issue.map(|it| texts.add_to(it))).await;
-        booked.map_err(|problem| match problem.0.kind.status {
+        with_second_plan(|| async move {
+            let step = self.withdrawals_by(&self.client()).plan_return(id, must_be_unsent).await?;
+            let issue = self.submission_of(step, Identity::derived(None)).await?;
+            let booked = self.book(id, issue.map(|it| texts.add_to(it))).await;
+            booked.map_err(|problem| match problem.0.kind.status {
             402 => problem.and("the money is owed to the account until a repetition books it"),
-            _ => problem,
+                _ => problem,
+            })
         })
+        .await
     }
 
     /// `None` if it is booked already.
@@ -161,6 +172,22 @@ impl Caller {
     fn withdrawals_by<'a>(&'a self, client: &'a tributary_client::Client) -> Withdrawals<'a> {
         Withdrawals { client, database: &self.api.database }
     }
+}
+
+async fn with_second_plan<F>(plan_and_book: impl Fn() -> F) -> Result<Withdrawal, Problem>
+where
+    F: Future<Output = Result<Withdrawal, Problem>>,
+{
+    match Box::pin(plan_and_book()).await {
+        Err(problem) if PLANNED_AGAIN.iter().any(|code| has_code(&problem, *code)) => {
+            Box::pin(plan_and_book()).await
+        }
+        booked => booked,
+    }
+}
+
+fn has_code(problem: &Problem, code: OutcomeCode) -> bool {
+    problem.0.kind.code == code.as_str()
 }
 
 impl From<WithdrawalError> for Problem {

@@ -25,6 +25,8 @@ pub struct Withdrawal {
     is_owed: bool,
     /// The code with which the ledger has refused the last attempt at its return.
     return_refusal: Option<&'static str>,
+    /// The code with which the ledger has refused the last attempt to book its lost `redeem` again.
+    rebooking_refusal: Option<&'static str>,
     #[schema(value_type = String)]
     account: AccountId,
     account_type: AccountType,
@@ -81,6 +83,7 @@ pub async fn show(
             is_recovered: it.is_recovered,
             is_owed: it.is_owed,
             return_refusal: it.return_refusal.map(|code| code.as_str()),
+            rebooking_refusal: it.rebooking_refusal.map(|code| code.as_str()),
             account: it.account,
             account_type: AccountType::of(it.account),
             amount: it.amount,

@@ -1,7 +1,8 @@
 //! A refund that names a payment gives back money of a committed payment between the same accounts.
 //! All refunds of a payment together never exceed it. This checker forgets no payment.
+//! The same holds for the returns of a redeem, and a lost redeem is rebooked at most once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::terms::Purpose;
 use tributary_types::payment::Payment;
@@ -16,6 +17,8 @@ pub struct Refunds {
     paid: BTreeMap<(AccountId, PaymentId, AccountId), Paid>,
     /// The payment that each waiting refund names, by the refund's id and merchant.
     waiting: BTreeMap<(PaymentId, AccountId), Payment>,
+    /// The payer and the id of each lost redeem that was booked again.
+    rebooked: BTreeSet<(AccountId, PaymentId)>,
 }
 
 #[derive(Debug)]
@@ -34,11 +37,17 @@ impl Refunds {
         let Outcome { payment, receipt, .. } = *outcome;
         // No plain refund may name a leg of an exchange.
         if outcome.is_paid()
-            && matches!(payment.kind, PaymentKind::Payment | PaymentKind::Transfer)
+            && matches!(payment.kind, PaymentKind::Payment | PaymentKind::Transfer | PaymentKind::Redeem)
             && receipt.exchange_step().is_none()
         {
             let paid = Paid { payment, link: receipt.link(), refunded: 0 };
             self.paid.entry(name_of(&payment)).or_insert(paid);
+        }
+        if let Some(proof) = outcome.purpose().and_then(Purpose::corrected)
+            && matches!(payment.kind, PaymentKind::Issue | PaymentKind::Redeem)
+        {
+            let named = proof.record.parse().map_err(|error| error.to_string())?;
+            return self.corrected(outcome, &named, tally);
         }
         let refund = (payment.id, payment.debit);
         if let Some(Purpose::Refund(terms)) = outcome.purpose() {
@@ -70,6 +79,33 @@ impl Refunds {
 
     pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self) {
         to.paid.extend(self.paid.extract_if(.., |(user, ..), _| slots.has_user(*user)));
+        to.rebooked.extend(self.rebooked.extract_if(.., |(user, _)| slots.has_user(*user)));
+    }
+
+    fn corrected(
+        &mut self,
+        outcome: &Outcome<'_>,
+        named: &Payment,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        use OutcomeCode::{ApprovalMissing, CreditAccountClosed, CreditAccountFrozen, PolicyRefused};
+        let (payment, code) = (outcome.payment, outcome.receipt.code);
+        if matches!(code, ApprovalMissing | CreditAccountClosed | CreditAccountFrozen)
+            || code == PolicyRefused && payment.debit.has_sponsor_of(payment.credit)
+        {
+            return Err(format!("the correction {payment:?} is refused with {code}"));
+        }
+        if !outcome.is_paid() {
+            tally.count("correction: refused");
+        } else if payment.kind == PaymentKind::Issue {
+            tally.count("correction: returned");
+            self.give_back(&payment, named, tally)?;
+        } else if self.rebooked.insert((named.debit, named.id)) {
+            tally.count("correction: rebooked");
+        } else {
+            return Err(format!("{named:?} is rebooked twice"));
+        }
+        Ok(())
     }
 
     fn give_back(

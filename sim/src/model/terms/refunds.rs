@@ -136,8 +136,18 @@ impl Chain {
     ) -> Result<Refunded, Refused> {
         let payment =
             payment.filter(|it| is_opposite(it, refund)).ok_or(OutcomeCode::NotRefundable)?;
-        let ((payer, id), merchant) = (name_of_sum(&payment), payment.credit);
-        let paid = time_paid(&payment, proof);
+        self.add_to_sum(refund, &payment, time_paid(&payment, proof), refunded_before)
+    }
+
+    /// The refund period of `payment` has begun at `paid`.
+    pub(super) fn add_to_sum(
+        &mut self,
+        refund: &Payment,
+        payment: &Payment,
+        paid: TimeMs,
+        refunded_before: Option<Amount>,
+    ) -> Result<Refunded, Refused> {
+        let ((payer, id), merchant) = (name_of_sum(payment), payment.credit);
         if paid <= self.refund_cutoff_of(|slots| slots.has_user(payer)) {
             return Err(OutcomeCode::RefundPeriodOver.into());
         }
@@ -203,7 +213,7 @@ impl Chain {
 
     /// Whether a quorum signed a header that leads back to a first outcome. Once slots move, and
     /// for a return or a leg of an exchange, that can be of any chain.
-    fn is_proved(&self, proof: &ProvedPayment) -> bool {
+    pub(super) fn is_proved(&self, proof: &ProvedPayment) -> bool {
         let cluster = &self.rules.cluster;
         let mut signed = &proof.header;
         for child in &proof.descendants {
@@ -216,8 +226,13 @@ impl Chain {
             && proof.record.parse().is_ok_and(|it| it.kind == PaymentKind::Transfer);
         let is_leg = self.version().has_exchanges
             && matches!(proof.receipt.link(), Some(Link::ExchangeOf(_)));
+        let is_corrected = self.version().has_corrections
+            && proof.record.parse().is_ok_and(|it| it.kind == PaymentKind::Redeem);
+        let involves_hf = self.is_hf() || proof.header.chain == self.rules.hf_chain;
         let sets = match self.channels.get(&proof.header.chain) {
             _ if proof.header.chain == self.id => &self.validators.sets,
+            _ if is_corrected && involves_hf => return false,
+            Some(channel) if is_corrected => &channel.sets,
             Some(channel) if self.shape.has_moves || is_returned || is_leg => &channel.sets,
             _ => return false,
         };

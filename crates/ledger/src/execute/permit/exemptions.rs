@@ -80,6 +80,23 @@ impl<'a> Permit<'a> {
         Ok(Self::to_post(seizure, (Row::Account(payer), Row::Proxy(proxy)), block.late_position()))
     }
 
+    /// A bank has moved the money already, so of all policies only an embargo can stop a correction.
+    pub(crate) fn for_correction(
+        chain: &UserChain,
+        core: &mut Core,
+        context: &PaymentContext<'a>,
+    ) -> Result<Self, Refusal> {
+        let correction = context.payment;
+        let (from, to) = core.find_corrected(correction, &core.accounts, &core.accounts)?;
+        context.check_owner(core.accounts.row(from), core)?;
+        let rows = (Row::Account(from), Row::Account(to));
+        chain.check_debit(core, rows.0, correction.amount)?;
+        chain.check_credit(core, rows.1, correction.amount)?;
+        core.check_embargo_of_correction(correction)?;
+        core.take_headroom_and_supply(TOKEN, correction)?;
+        Ok(Self::to_post(correction, rows, context.position))
+    }
+
     /// After the reply of `peer`, money in transit goes back to its payer or on to a dealer. It was
     /// checked when it was sent and has nowhere else to go, so no status or policy can stop it.
     pub(crate) fn for_end_of_transit(

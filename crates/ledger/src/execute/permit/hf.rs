@@ -1,6 +1,6 @@
 //! Checks and books a payment on the HF chain, whose parties are merchants and issuers.
 
-use tributary_types::{Amount, OutcomeCode, Position, Receipt, TimeMs};
+use tributary_types::{Amount, OutcomeCode, PaymentKind, Position, Receipt, TimeMs};
 
 use super::book::add_entry;
 use super::{TOKEN, fits};
@@ -71,6 +71,30 @@ impl HfChain {
 }
 
 impl HfPermit {
+    /// As [`super::Permit::for_correction`], for a merchant.
+    pub(crate) fn for_correction(
+        chain: &HfChain,
+        core: &mut Core,
+        context: &PaymentContext<'_>,
+    ) -> Result<Self, Refusal> {
+        let (correction, amount) = (context.payment, context.payment.amount);
+        let (issuers, merchants) = (&core.accounts, &chain.merchants);
+        let (movement, rows) = if correction.kind == PaymentKind::Issue {
+            let rows = core.find_corrected(correction, issuers, merchants)?;
+            issuers.row(rows.0).debits_after(amount)?;
+            credits_after(merchants.row(rows.1).credits, amount)?;
+            (IssuerToHf, rows)
+        } else {
+            let rows = core.find_corrected(correction, merchants, issuers)?;
+            merchants.row(rows.0).debits_after(core, amount)?;
+            issuers.row(rows.1).credits_after(amount)?;
+            (HfToIssuer, rows)
+        };
+        core.check_embargo_of_correction(correction)?;
+        core.take_headroom_and_supply(TOKEN, correction)?;
+        Ok(Self { movement, rows, amount, position: context.position })
+    }
+
     /// No freeze or policy can stop a regulator. A seizure stays within one institution, so it
     /// needs no headroom. The caller has checked the funds.
     pub(crate) fn for_seizure(

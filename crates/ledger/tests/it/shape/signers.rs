@@ -249,3 +249,49 @@ fn the_largest_rows_move_in_several_messages_and_go_with_their_accounts() {
         |chain| scene.world.ledger(chain).capacity(scene.world.now).signers.unwrap().all.used;
     assert_eq!([ONE, TWO].map(rows), [0, 320]);
 }
+
+#[test]
+fn an_account_that_a_return_reopens_still_needs_signatures() {
+    for keeps_signers in [true, false] {
+        let (mut world, acme, shop) = scene();
+        let redeem = world.payment(PaymentKind::Redeem, acme, world.issuer(ONE), 1_000);
+        assert_eq!(world.send(ONE, &redeem, &None).code, Committed);
+        let proof = refund_of_last(&world, ONE);
+        [HF, TWO, THREE].into_iter().for_each(|chain| world.upgrade(chain, 9));
+        world.upgrade(ONE, if keeps_signers { 9 } else { 8 });
+        let mut scene = Scene { world, acme, shop, chain: ONE };
+        let set = || Set(signers(&[1, 2, 3], 2, Some(DELAY_MS)));
+        assert_eq!(scene.change(BANK, set(), &[]), Committed);
+        scene.request_reset();
+        assert_eq!(scene.world.set_account(ONE, acme, AccountStatus::Closed), Committed);
+        scene.world.move_slots(slots(0, 0, TWO));
+        scene.chain = TWO;
+        // Later ids need no question to the former owner.
+        scene.world.advance(Parameters::default().id_window_ahead_ms + 1_000);
+
+        let issue = return_of(&mut scene.world, &redeem);
+        assert_eq!(scene.world.follow(TWO, &issue, &proof).1, Committed);
+        assert_eq!(scene.world.set_account(TWO, acme, AccountStatus::Open), Committed);
+        if !keeps_signers {
+            assert_eq!(scene.pay("a", &[1, 2]), OwnerSignatureMissing);
+            assert_eq!(scene.change(BANK, set(), &[]), Committed);
+        }
+        assert_eq!(scene.change(BANK, set(), &[]), OwnerSignatureMissing);
+        assert_eq!(scene.world.ledger(TWO).signers(acme).unwrap().reset, None);
+        assert_eq!(scene.pay("b", &[1, 2]), Committed);
+    }
+}
+
+#[test]
+fn a_rebooking_needs_the_signatures_of_its_account() {
+    let (mut world, acme, shop) = scene();
+    world.upgrade(ONE, 9);
+    let backup = world.ledgers.clone();
+    let redeem = world.payment(PaymentKind::Redeem, acme, world.issuer(ONE), 10);
+    assert_eq!(world.send(ONE, &redeem, &None).code, Committed);
+    let proof = refund_of_last(&world, ONE).unwrap();
+    world.restore_and_begin(&backup, 1);
+    let mut scene = Scene { world, acme, shop, chain: ONE };
+    assert_eq!(scene.change(BANK, Set(signers(&[1], 1, None)), &[]), Committed);
+    assert_eq!(scene.send((redeem, proof)).0, OwnerSignatureMissing);
+}

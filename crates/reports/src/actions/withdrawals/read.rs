@@ -146,7 +146,11 @@ impl Withdrawals<'_> {
         }
         let withdrawal = self.describe(id, &row, (redeem, issue), redeems.first);
         let withdrawal = withdrawal
-            .map(|it| Withdrawal { return_refusal: last_refusal.map(|it| it.code), ..it });
+            .map(|it| Withdrawal {
+            return_refusal: last_refusal.map(|it| it.code),
+            rebooking_refusal: redeems.last.map(|it| it.code).filter(|code| it.is_lost && code.is_refused()),
+            ..it
+        });
         let may_come = redeems.last.is_none()
             && wall_clock() < row.requested.plus_ms(self.id_window_ms() + CLOCK_MARGIN_MS);
         row.state = withdrawal.as_ref().map(|it| it.state).or(row.state.filter(|_| may_come));
@@ -181,6 +185,7 @@ impl Withdrawals<'_> {
             is_recovered: row.is_recovered,
             is_owed: row.is_returning && payment.is_some() && returned.is_none(),
             return_refusal: None,
+            rebooking_refusal: None,
             requested: row.requested,
             sent: row.sent,
             returned: returned.map(|id| id.time()),

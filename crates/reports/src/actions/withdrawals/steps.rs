@@ -4,7 +4,7 @@
 //! `plan_*` makes the request, the front-end sends it, and `confirm` reads the result.
 
 use tributary_client::{
-    AccountId, AccountStatus, Amount, AskError, AssetId, Attempts, OutcomeCode, Payment,
+    AccountId, AccountStatus, Amount, AskError, AssetId, OutcomeCode, Payment,
     PaymentDraft, Reference, Request, new_payment_id, wall_clock,
 };
 use tributary_database::withdrawals::WithdrawalContent;
@@ -45,7 +45,10 @@ impl Withdrawals<'_> {
             Some(it) if (Payment { id: redeem.id, ..it.first_payment }) != redeem => {
                 Err(WithdrawalError::OtherContent(wanted.id))
             }
-            Some(it) if it.is_lost && it.payment.is_none() => attempt(&it, redeem, Some(&redeems)),
+            Some(it) if it.is_lost && it.payment.is_none() => {
+                // The first attempt is plain, so that the signatures of the original request fit it.
+                self.attempt(&it, redeem, Some(&redeems), redeems.last.is_some()).await
+            }
             Some(_) => Ok(None),
         }
     }
@@ -69,8 +72,9 @@ impl Withdrawals<'_> {
             it if it.state == WithdrawalState::Returned => Ok(None),
             it if it.payment.is_none() => Err(WithdrawalError::Lost),
             it => {
-                let step = attempt(&it, reversed(&it.first_payment), returns.as_ref())?;
+                let step = self.attempt(&it, reversed(&it.first_payment), returns.as_ref(), true).await?;
                 if let Some(issue) = &step
+                    && !issue.is_correction()
                     && it.sent.is_none()
                     && !it.is_owed
                     && let Some(code) = Box::pin(self.expected_refusal(issue)).await?
@@ -89,9 +93,10 @@ impl Withdrawals<'_> {
         match withdrawal.ok_or(WithdrawalError::Unknown(id))? {
             it if !it.is_lost => Ok(None),
             it if it.payment.is_none() => {
-                attempt(&it, Payment { id: new_payment_id(), ..it.first_payment }, Some(&redeems))
+                let redeem = Payment { id: new_payment_id(), ..it.first_payment };
+                self.attempt(&it, redeem, Some(&redeems), true).await
             }
-            it => attempt(&it, reversed(&it.first_payment), returns.as_ref()),
+            it => self.attempt(&it, reversed(&it.first_payment), returns.as_ref(), true).await,
         }
     }
 
@@ -127,7 +132,11 @@ impl Withdrawals<'_> {
         if !bank_reference.is_none_or(is_line) {
             return Err(WithdrawalError::BankReference);
         }
-        if sendable(self.get(id).await?)?.sent.is_none() && is_new_order {
+        let found = sendable(self.get(id).await?)?;
+        if found.sent.is_none() {
+            Box::pin(self.keep_proof(&found)).await?;
+        }
+        if found.sent.is_none() && is_new_order {
             let (status, blocked) = Box::pin(self.status_of(id.account())).await?;
             if status == AccountStatus::Frozen || blocked.0.is_blocked {
                 return Err(WithdrawalError::AccountFrozen);
@@ -189,13 +198,6 @@ impl Withdrawals<'_> {
             status.ok_or(AskError::OtherAnswer { asked: "the account of a withdrawal" })?;
         Ok((status, Blocked::read(self.client, account).await?))
     }
-}
-
-/// All `earlier` attempts must be refused.
-fn attempt(of: &Withdrawal, payment: Payment, earlier: Option<&Attempts>) -> Result<Step> {
-    let earlier = earlier.filter(|_| payment.id.time() < of.returnable_until);
-    let key = earlier.ok_or(WithdrawalError::TooLate(of.returnable_until))?.next_key();
-    Ok(Some(Request::from(payment).with_key(key.kept_for(KEYS_KEPT))))
 }
 
 fn reversed(redeem: &Payment) -> Payment {

@@ -69,7 +69,7 @@ impl Chain {
         }
     }
 
-    pub(super) fn count_paid(&mut self, id: AccountId, amount: u128) {
+    pub(crate) fn count_paid(&mut self, id: AccountId, amount: u128) {
         if let Some(counters) = self.accounts.get_mut(&id).and_then(|it| it.counters.as_mut()) {
             counters.paid_today += amount;
             counters.paid_this_month += amount;

@@ -1,0 +1,92 @@
+//! Adds the proof of the `redeem` to a return or rebooking, so that no limit or freeze stops it.
+//!
+//! Without a usable proof the step is a plain payment. Both forms take the same numbered keys, so only
+//! one of them is booked, also beside an older gateway.
+
+use tributary_chain::terms::ProvedPayment;
+use tributary_client::OutcomeCode::{
+    self, KeyReused, KindMismatch, NotRefundable, RefundPeriodOver,
+};
+use tributary_client::{AskError, Attempts, Payment, PaymentKind, Request};
+use tributary_types::codec::{Encode as _, decode_exact};
+
+use super::{KEYS_KEPT, Result, Step, Withdrawal, WithdrawalError, Withdrawals};
+
+/// After these refusals a front-end plans and sends its step once more. Either the proof is unusable,
+/// or another gateway has taken the key with the other form.
+pub const PLANNED_AGAIN: [OutcomeCode; 4] =
+    [NotRefundable, RefundPeriodOver, KindMismatch, KeyReused];
+
+/// What to add if this rebooking ends with `insufficient_funds`.
+pub fn recall_advice(step: &Step) -> Option<&'static str> {
+    let recalls = |it: &Request| it.is_correction() && !it.payment().debit.is_user();
+    step.as_ref().is_some_and(recalls).then_some(
+        "if the merchant's floats have the money, they are being recalled: repeat within ten seconds",
+    )
+}
+
+impl Withdrawals<'_> {
+    /// All `earlier` attempts must be refused.
+    pub(super) async fn attempt(
+        self,
+        of: &Withdrawal,
+        payment: Payment,
+        earlier: Option<&Attempts>,
+        may_prove: bool,
+    ) -> Result<Step> {
+        let earlier = earlier.filter(|_| payment.id.time() < of.returnable_until);
+        let earlier = earlier.ok_or(WithdrawalError::TooLate(of.returnable_until))?;
+        let mut request = Request::from(payment);
+        if may_prove
+            && earlier.last.is_none_or(|it| !PLANNED_AGAIN.contains(&it.code))
+            && let Some(proof) = Box::pin(self.usable_proof(of, payment.kind)).await?
+        {
+            request = Request::correction(payment, proof);
+        }
+        Ok(Some(request.with_key(earlier.next_key().kept_for(KEYS_KEPT))))
+    }
+
+    /// Call it before the bank may get the order. After a restore, no chain has the proof any more.
+    pub(super) async fn keep_proof(self, of: &Withdrawal) -> Result<()> {
+        // A rebooking has a link, and cannot prove a further one.
+        if let Some(proof) = self.read_proof(of).await?.filter(|it| it.receipt.link().is_none()) {
+            self.database.keep_withdrawal_proof(&of.id.to_string(), proof.to_bytes()).await?;
+        }
+        Ok(())
+    }
+
+    async fn usable_proof(
+        self,
+        of: &Withdrawal,
+        step: PaymentKind,
+    ) -> Result<Option<ProvedPayment>> {
+        let Some(cutoff) = self.client.corrects_after(of.account).await? else { return Ok(None) };
+        let proof = match step {
+            PaymentKind::Issue => self.read_proof(of).await?,
+            // No bank has paid it, so it is a new payment, even if a failed mark has left a proof.
+            _ if of.sent.is_none() => None,
+            _ => {
+                let stored = self.database.withdrawal_proof(&of.id.to_string()).await?;
+                stored.map(|it| decode_exact(&it)).transpose().map_err(|error| {
+                    tributary_database::Error::Damaged(format!("the proof of {}: {error}", of.id))
+                })?
+            }
+        };
+        Ok(proof.filter(|it| it.header.time > cutoff))
+    }
+
+    async fn read_proof(self, of: &Withdrawal) -> Result<Option<ProvedPayment>> {
+        let redeem = of.payment.ok_or(WithdrawalError::Lost)?;
+        let reason = match self.client.proved_redeem(of.account, redeem).await {
+            Ok(Some(proof)) => return Ok(Some(proof)),
+            Ok(None) => "no chain has its block".to_owned(),
+            Err(error @ AskError::Refused(_)) => error.to_string(),
+            Err(error) => return Err(error.into()),
+        };
+        tracing::warn!(
+            "{} has no proof ({reason}), so policies apply to its return or rebooking",
+            of.id
+        );
+        Ok(None)
+    }
+}
