@@ -1,11 +1,12 @@
-//! Runs an operator's commands. It kills some of them, and repeats each until it succeeds.
+//! Runs an operator's commands. It kills some of them, and repeats each until it has its outcome.
 
 use std::ops::Range;
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rand::RngExt as _;
 use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tempfile::NamedTempFile;
 
 use crate::cluster::Cluster;
@@ -31,7 +32,7 @@ pub struct Commands<'a> {
     pub random: SmallRng,
 }
 
-/// A command that has succeeded.
+/// A command that has had the expected outcome.
 pub struct Repeated {
     /// How often it was started.
     pub started: u64,
@@ -39,8 +40,41 @@ pub struct Repeated {
     pub printed: String,
 }
 
+/// One run of a command.
+struct Ended {
+    status: ExitStatus,
+    printed: String,
+    /// Its status and its last error.
+    reason: String,
+}
+
 impl Commands<'_> {
+    /// For another thread, with random numbers of its own.
+    pub fn fork(&mut self) -> Self {
+        Self { cluster: self.cluster, log: self.log, random: SmallRng::from_rng(&mut self.random) }
+    }
+
     pub fn repeat(&mut self, line: &str, kills: &Kills, deadline: Instant) -> Result<Repeated> {
+        self.repeat_until(line, kills, deadline, |it| Ok(it.status.success()))
+    }
+
+    /// Repeats a payment until it is refused with this code. Fails if it is paid.
+    pub fn refused(&mut self, line: &str, code: &str, deadline: Instant) -> Result<()> {
+        let line = format!("--output json {line} --require-final");
+        let is_refused = |it: &Ended| -> Result<bool> {
+            ensure!(!it.status.success(), "`{line}` must get {code}, but is paid: {}", it.printed);
+            Ok(it.status.code() == Some(1) && it.printed.contains(code))
+        };
+        self.repeat_until(&line, &Kills::SOME, deadline, is_refused).map(drop)
+    }
+
+    fn repeat_until(
+        &mut self,
+        line: &str,
+        kills: &Kills,
+        deadline: Instant,
+        is_done: impl Fn(&Ended) -> Result<bool>,
+    ) -> Result<Repeated> {
         self.log.note("operator", line);
         let mut started = 0;
         loop {
@@ -48,11 +82,12 @@ impl Commands<'_> {
             let early = Duration::from_millis(self.random.random_range(kills.after_ms.clone()));
             let end = if is_killed { Instant::now() + early } else { deadline };
             started += 1;
-            let reason = match self.attempt(line, end)? {
-                Ok(printed) => return Ok(Repeated { started, printed }),
-                Err(reason) => reason,
-            };
-            ensure!(Instant::now() < deadline, "`{line}` does not succeed: {reason}");
+            let ended = self.run(line, end)?;
+            if is_done(&ended)? {
+                return Ok(Repeated { started, printed: ended.printed });
+            }
+            let reason = ended.reason;
+            ensure!(Instant::now() < deadline, "`{line}` does not end as expected: {reason}");
             self.log.note("repeated", &format!("{line}: {reason}"));
             std::thread::sleep(POLL);
         }
@@ -60,6 +95,11 @@ impl Commands<'_> {
 
     /// Runs a command, at most until `end`. Returns what it has printed, or why it did not succeed.
     pub fn attempt(&self, line: &str, end: Instant) -> Result<Result<String, String>> {
+        let Ended { status, printed, reason } = self.run(line, end)?;
+        Ok(if status.success() { Ok(printed) } else { Err(reason) })
+    }
+
+    fn run(&self, line: &str, end: Instant) -> Result<Ended> {
         let (printed, said) = (NamedTempFile::new()?, NamedTempFile::new()?);
         let mut command = self.cluster.command();
         command.args(line.split(' ')).stdout(printed.reopen()?).stderr(said.reopen()?);
@@ -69,12 +109,10 @@ impl Commands<'_> {
         }
         child.kill()?;
         let status = child.wait()?;
-        if status.success() {
-            return Ok(Ok(std::fs::read_to_string(printed.path())?));
-        }
+        let printed = String::from_utf8_lossy(&std::fs::read(printed.path())?).into_owned();
         let said = std::fs::read_to_string(said.path())?;
         let last = said.lines().rfind(|line| line.starts_with("error")).or(said.lines().last());
-        Ok(Err(format!("{status} {}", last.unwrap_or_default())))
+        Ok(Ended { status, printed, reason: format!("{status} {}", last.unwrap_or_default()) })
     }
 }
 

@@ -89,7 +89,7 @@ impl OwnRouter {
         copy.refresh()?;
         let (folder, mut command) = (copy.folder.clone(), cluster.command());
         command.args(["run", "router", "--config"]).arg(folder.join("router.toml"));
-        let process = Background::start(&mut command, &folder.join("router.log"))?;
+        let process = Background::start(command, &folder.join("router.log"))?;
         Ok((Self { folder, _process: process }, copy))
     }
 }

@@ -205,8 +205,7 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     }
     let shops = runtime.block_on(checkouts::start(&clients, &log))?;
     let mut rights = runtime.block_on(Rights::start(cluster, &clients[0], &parties, &log, seed))?;
-    let first = &clients[0].genesis().institutions[0].name;
-    let features = arguments.features.then(|| Features::start(cluster, &first.to_string()));
+    let features = arguments.features.then(|| Features::start(cluster, &clients[0]));
     let features = features.transpose().context("the features cannot be turned on")?;
     let mut tasks = {
         let _inside = runtime.enter();
@@ -240,7 +239,7 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     concluded?;
     println!("checkouts: {}", checkouts.context("violated")?);
     if let Some(features) = features {
-        features.check(work.rounds).context("violated")?;
+        println!("kills beside the cluster: {}", features.check(work.rounds).context("violated")?);
         println!("rounds of features: {}", work.rounds);
     }
     if twin.is_some() {

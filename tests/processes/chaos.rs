@@ -48,6 +48,8 @@ mod long {
         let (said, _) =
             run(&[&["--features", "--calm", "6", "--stored", shown(&stored)], options].concat());
         assert!(value(&said, "rounds of features").is_some_and(|it| it != "0"), "{said}");
+        let kills = value(&said, "kills beside the cluster").and_then(|it| it.parse::<u64>().ok());
+        assert!(kills >= Some(3), "{said}");
         assert_eq!(value(&said, "stored merchants"), Some("62"), "{said}");
     }
 
