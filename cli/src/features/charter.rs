@@ -114,6 +114,11 @@ pub enum ChangeCommand {
         /// The member's name.
         name: AccountName,
     },
+    /// Let the pay-out of a former member's accounts pass the cluster's limits and fees. That is final.
+    WaiveLimits {
+        /// The institution that has left.
+        name: AccountName,
+    },
     /// Let an institution leave permanently. Unless it approves, this waits as long as a recovery.
     #[command(alias = "leave")]
     Remove {
@@ -238,6 +243,9 @@ impl ChangeCommand {
                 CharterChange::Suspend(id)
             }
             Self::Reinstate { name } => CharterChange::Reinstate(member(charter, name, true)?),
+            Self::WaiveLimits { name } => {
+                CharterChange::WaiveLimits(departure(Some(charter), name)?.institution)
+            }
             Self::Remove { name, successor, dependencies } => {
                 let known = Institutions::of(client.clone()).await?.find(name.as_str())?;
                 ensure!(known.name != successor, "{successor} cannot be its own successor");
@@ -278,6 +286,11 @@ impl NewKeys {
         after.validate()?;
         Ok(keys)
     }
+}
+
+fn departure(charter: Option<&Charter>, name: AccountName) -> Result<Departure> {
+    let found = charter.and_then(|it| it.inactive.departed.iter().find(|it| it.name == name));
+    found.copied().with_context(|| format!("{name} has not left: see `charter remove`"))
 }
 
 /// The member of this name, which must be suspended or not.

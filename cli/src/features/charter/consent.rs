@@ -10,7 +10,7 @@ use clap::Args;
 use thiserror::Error;
 use tributary_client::{AdminAction, Client, OperationError, OutcomeCode, operation};
 use tributary_reports::charter::ballots::{
-    ALONE, OWN_RESOLUTION_LASTS, check_voter, draft, needed_for, vote, voters,
+    ALONE, OWN_RESOLUTION_LASTS, WEAKER, check_voter, draft, needed_for, needed_if_weaker, vote, voters,
 };
 use tributary_reports::charter::words;
 use tributary_service::keys::Signer;
@@ -79,10 +79,14 @@ pub async fn pass_alone(client: &Client, root: &Path, actions: Vec<AdminAction>)
     let chain = first.chain(client.genesis().hf_chain());
     let view = if_known(client.admin().governance(chain).await)?;
     let Some(view) = view.filter(|view| view.value.charter.is_some()) else { return Ok(false) };
-    let (needed, key) = (needed_for(&view.value, first)?, GoverningKey::default());
+    let (needed, cause) = match needed_if_weaker(client, first).await? {
+        Some(needed) => (needed, format!(", because {WEAKER}")),
+        None => (needed_for(&view.value, first)?, String::new()),
+    };
+    let key = GoverningKey::default();
     if needed.requirement != ALONE {
         let needs = words::requirement(needed.requirement);
-        let needs = format!("{needs}. Propose it: write `propose --` before the command");
+        let needs = format!("{needs}{cause}. Propose it: write `propose --` before the command");
         bail!(NeedsResolution { actions, needs });
     }
     let key = key.path(root).exists().then(|| key.read(root)).transpose()?;

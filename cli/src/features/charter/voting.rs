@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::{AdminAction, Charter, Client, Resolution};
 use tributary_reports::charter::proposals::{Chains, Listed, Status};
-use tributary_reports::charter::review::Review;
+use tributary_reports::charter::review::{Review, state_nodes};
 use tributary_reports::charter::{ballots, words};
 use tributary_service::keys;
 
@@ -51,7 +51,8 @@ pub struct BallotArguments {
 #[derive(Debug, Clone, Copy, Args)]
 pub struct Dependencies {
     /// Remove a member although chains, settlement or clearing depend on it. This is for a member that
-    /// prevents its replacement. A chain that loses its quorum stays down.
+    /// prevents its replacement. A chain that loses its quorum stays down, so under rules 9 the ledger
+    /// still refuses that if it knows the nodes.
     #[arg(long)]
     despite_dependencies: bool,
 }
@@ -94,7 +95,7 @@ pub enum ProposalsCommand {
 }
 
 impl Dependencies {
-    /// Refuses the removal of a member on which the cluster depends.
+    /// Refuses the removal of a member on which the cluster depends, and prepares the ledger's own check.
     pub async fn check(
         self,
         client: &Client,
@@ -102,10 +103,14 @@ impl Dependencies {
         charter: Option<&Charter>,
         actions: &[AdminAction],
     ) -> Result<()> {
-        if self.despite_dependencies || actions.iter().all(|it| it.departure().is_none()) {
+        if actions.iter().all(|it| it.departure().is_none()) {
             return Ok(());
         }
-        Review::read(client, &in_use::topology(root)?, charter, actions).await?.check()
+        let file = in_use::topology(root)?;
+        if !self.despite_dependencies {
+            Review::read(client, &file, charter, actions).await?.check()?;
+        }
+        state_nodes(client, &file, charter, actions).await
     }
 }
 

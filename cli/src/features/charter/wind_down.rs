@@ -3,26 +3,32 @@
 //!
 //! Each run reads what is left and takes only that, so it can be repeated after any failure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
+use tributary_chain::operation::OpenMerchant;
 use tributary_client::{
     AccountId, AccountName, AccountStatus, Action, Amount, AssetId, Balance, Client, FloatPolicy,
-    Hold, InstitutionId, ItemResult, MerchantView, Payment, PaymentDraft, Request, SetFloat,
-    operation, status_change,
+    Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment, PaymentDraft, Request, SetFloat,
+    operation, status_change, wall_clock,
 };
 use tributary_reports::currency;
+use tributary_routing::placement::place;
+use tributary_routing::route_account;
+use tributary_types::AccountClass;
 
+use super::consent::is_unauthorized;
 use crate::commands::apply;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
 /// So many requests share one deadline.
 const REQUESTS_AT_ONCE: usize = 4_096;
+const BLOCKED: &str = "blocked by a regulator";
 
 /// An account or merchant that is open, or has money.
 struct Leftover {
@@ -33,6 +39,8 @@ struct Leftover {
     free: Amount,
     /// Whether this run is known to have paid that out.
     is_paid: bool,
+    /// The outcome of its pay-out, if that is known.
+    outcome: Option<OutcomeCode>,
     /// Why it cannot be closed.
     obstacle: Option<String>,
 }
@@ -44,10 +52,7 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
-    let departed = view.charter.map(|it| it.inactive.departed).unwrap_or_default();
-    let departure = departed.iter().find(|it| it.name == name);
-    let departure =
-        departure.with_context(|| format!("{name} has not left: see `charter remove`"))?;
+    let departure = super::departure(view.charter.as_ref(), name)?;
     let pays_out = journal.is_some();
     if pays_out {
         ensure!(
@@ -63,14 +68,17 @@ pub async fn run(
         "slots have moved meanwhile: repeat the command"
     );
     if let Some(journal) = journal {
+        prepare_seizures(client, (departure.institution, name), &all).await?;
+        let tokens = token_issuers(client, &all).await?;
         for part in all.chunks_mut(REQUESTS_AT_ONCE) {
-            pay_out(client, part, journal)
+            pay_out(client, part, &tokens, journal)
                 .await
                 .with_context(|| format!("cannot write to {}", journal.display()))?;
             close(client, part).await;
         }
     }
     show(client, &all, pays_out, format)?;
+    tell_remedies(name, &all);
     match all.iter().filter(|it| !pays_out || it.obstacle.is_some()).count() {
         0 => tell(&format!("Every account and merchant of {name} is empty and closed.")),
         left => {
@@ -150,6 +158,7 @@ async fn leftovers(client: &Client, leaver: InstitutionId) -> Result<Vec<Leftove
             balance,
             free,
             is_paid: false,
+            outcome: None,
             obstacle: obstacle.map(str::to_owned),
         }
     };
@@ -167,15 +176,92 @@ async fn leftovers(client: &Client, leaver: InstitutionId) -> Result<Vec<Leftove
             all.push(new(it.account, it.asset, it.status, it.balance, it.available, false));
         }
     }
+    let accounts: Vec<_> = all.iter().map(|it| it.account).collect();
+    let restrictions = client.compliance().read_restrictions(&accounts).await?;
+    for it in &mut all {
+        let found = restrictions.get(&it.account);
+        if let Some(order) = found.filter(|it| it.is_blocked || !it.amount.is_zero()) {
+            (it.free, it.obstacle) = (order.unblocked(it.free), Some(BLOCKED.to_owned()));
+        }
+    }
     Ok(all)
 }
 
-/// Redeems at the successor's issuer. A later run no longer sees these amounts, so the journal gets them
-/// first.
-async fn pay_out(client: &Client, part: &mut [Leftover], journal: &Path) -> io::Result<()> {
+/// A seizure goes to another merchant of the same institution and currency. Opens one where none exists.
+async fn prepare_seizures(
+    client: &Client,
+    (leaver, leaver_name): (InstitutionId, AccountName),
+    all: &[Leftover],
+) -> Result<()> {
+    let mut known = client.merchant_profiles().await?;
+    known.retain(|it| it.account.institution() == leaver);
+    let lacking = all.iter().filter(|it| {
+        it.obstacle.as_deref() == Some(BLOCKED)
+            && !known.iter().any(|to| to.asset == it.asset && to.account != it.account)
+    });
+    let assets: BTreeSet<_> = lacking.map(|it| it.asset).collect();
+    for asset in assets {
+        let name: AccountName = format!("seized-{}", currency(client, asset)).to_lowercase().parse()?;
+        let (class, float) = (AccountClass::Hf, FloatPolicy::default());
+        let slot = place(&[], leaver, asset, class, &name, wall_clock());
+        let account = AccountId::named(class, leaver, &name, slot);
+        let open = Action::OpenMerchant(OpenMerchant { account, name, asset, float });
+        match client.admin().apply(operation(open)).await {
+            Ok(()) => tell(&format!("A regulator can seize blocked money to {leaver_name}/{name}.")),
+            Err(error) if is_unauthorized(&error) => {
+                tell("No merchant can receive a seizure: repeat the command after `rules upgrade`.");
+            }
+            Err(error) => tell(&format!("warning: {leaver_name}/{name} was not opened: {error}")),
+        }
+    }
+    Ok(())
+}
+
+/// A token is redeemed only at the institution that issues it.
+async fn token_issuers(
+    client: &Client,
+    all: &[Leftover],
+) -> Result<BTreeMap<AssetId, InstitutionId>> {
+    let mut issuers = BTreeMap::new();
+    for scheme in client.clearing().schemes().await? {
+        let is_due = all.iter().any(|it| it.asset == scheme.asset.id && !it.free.is_zero());
+        if let Some(issuer) = scheme.backing.issuer().filter(|_| is_due) {
+            tell(&format!("{} is a token, so its issuer owes what is redeemed.", scheme.asset.code));
+            issuers.insert(scheme.asset.id, issuer);
+        }
+    }
+    Ok(issuers)
+}
+
+fn tell_remedies(name: AccountName, all: &[Leftover]) {
+    use OutcomeCode::{ApprovalMissing, FeeAboveMaximum, InsufficientFunds, PolicyRefused};
+    let has = |code: OutcomeCode| all.iter().any(|it| it.outcome == Some(code));
+    if has(PolicyRefused) || has(InsufficientFunds) || has(FeeAboveMaximum) {
+        tell(&format!(
+            "If a limit or fee of the cluster is the cause, use `propose -- charter waive-limits \
+             {name}`. That needs rules 9 on every chain (`rules upgrade`), under which the policies \
+             of {name} no longer bind a pay-out."
+        ));
+    }
+    if has(PolicyRefused) || has(ApprovalMissing) {
+        tell("A ban or approval of the cluster ends only with a new version of its policy.");
+    }
+}
+
+/// Redeems at the issuer of the successor or of the token. A later run no longer sees these amounts, so
+/// the journal gets them first.
+async fn pay_out(
+    client: &Client,
+    part: &mut [Leftover],
+    tokens: &BTreeMap<AssetId, InstitutionId>,
+    journal: &Path,
+) -> io::Result<()> {
     let payers: Vec<_> = part.iter_mut().filter(|it| !it.free.is_zero()).collect();
     let drafts = payers.iter().map(|it| {
-        PaymentDraft::between(it.account, client.issuer_of(it.account, it.asset), it.free, it.asset)
+        let debtor = tokens.get(&it.asset).copied().unwrap_or_else(|| client.institution());
+        let home = route_account(it.account, &client.genesis().routes);
+        let issuer = AccountId::issuer(debtor, it.asset, home);
+        PaymentDraft::between(it.account, issuer, it.free, it.asset)
     });
     let drafts: Vec<_> = drafts.collect();
     let line = |draft: &PaymentDraft, status: &str| {
@@ -186,6 +272,7 @@ async fn pay_out(client: &Client, part: &mut [Leftover], journal: &Path) -> io::
     let (results, mut outcomes) = (client.submit(&drafts).await, String::new());
     for ((payer, draft), result) in payers.into_iter().zip(&drafts).zip(results) {
         outcomes += &line(draft, result.as_ref().map_or("unknown", |it| it.receipt.code.as_str()));
+        payer.outcome = result.as_ref().ok().map(|it| it.receipt.code);
         let reason = failure(result).map(|it| format!("see `payments show {}`: {it}", draft.id()));
         payer.is_paid = reason.is_none();
         payer.obstacle = reason.or(payer.obstacle.take());
@@ -223,7 +310,7 @@ fn show(client: &Client, all: &[Leftover], pays_out: bool, format: Format) -> Re
     let rows = Rows::new(&["account", "balance", "paid_out", "currency", "status"]);
     let (mut rows, mut documents) =
         (rows.in_table(&["account", "balance", "paid_out", "status"]), Vec::new());
-    for &Leftover { account, asset, balance, free, is_paid, ref obstacle } in all {
+    for &Leftover { account, asset, balance, free, is_paid, ref obstacle, .. } in all {
         let paid_out = if is_paid { free } else { Amount::ZERO };
         let balance = balance.minus(paid_out.into());
         let status = obstacle.as_deref().unwrap_or(if pays_out { "closed" } else { "open" });

@@ -108,6 +108,8 @@ pub enum CharterChange {
     Reinstate(InstitutionId),
     /// All keys of the institution lapse. For one that has left already, it names another successor.
     Remove(Departure),
+    /// The cluster's limits and fees no longer bind the pay-out of this institution, which has left.
+    WaiveLimits(InstitutionId),
 }
 canonical_enum!(CharterChange, "charter change", {
     1 => Adopt(Adoption),
@@ -119,6 +121,7 @@ canonical_enum!(CharterChange, "charter change", {
     10 => Suspend(InstitutionId),
     11 => Reinstate(InstitutionId),
     12 => Remove(Departure),
+    13 => WaiveLimits(InstitutionId),
 });
 
 /// What every member signs at the beginning. Batch keys, CAs and auditors that it does not list lapse.

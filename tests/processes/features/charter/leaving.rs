@@ -81,4 +81,12 @@ fn a_needed_member_is_not_removed(alpha: &Member, bravo: &Member) {
     let id = alpha.id_of(&format!("{harmful} --despite-dependencies"));
     bravo.says(&format!("approve {id}"), 1, &needed);
     bravo.says(&format!("proposals enact {id}"), 1, &needed);
+
+    // By this file alpha has two of three validators, which only its successor can tell the ledger.
+    let [file, kept] = ["toml", "kept"].map(|it| format!("{}/topology.{it}", bravo.directory));
+    let renamed = std::fs::read_to_string(&file).expect("a topology").replace("charlie-", "alpha-c-");
+    std::fs::rename(&file, &kept).expect("it is put aside");
+    std::fs::write(&file, renamed).expect("it is written");
+    bravo.says(&format!("approve {id} --despite-dependencies"), 1, &["would lose its quorum"]);
+    std::fs::rename(&kept, &file).expect("it is put back");
 }

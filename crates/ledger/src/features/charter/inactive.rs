@@ -5,7 +5,9 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::AccountStatus;
-use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode};
+use tributary_chain::policy::rule::{Facts, Tested};
+use tributary_chain::policy::ruling::{Relief, Ruling};
+use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, PaymentKind};
 
 use crate::ledger::Ledger;
 use crate::refusal::Refusal;
@@ -35,6 +37,30 @@ impl Core {
 
     pub(crate) fn has_left(&self, institution: InstitutionId) -> bool {
         self.governance.get().charter.as_ref().is_some_and(|it| it.departure(institution).is_some())
+    }
+
+    /// What the policies say of a payment. The pay-out of a leaver's account is spared some of them.
+    #[inline(always)]
+    pub(crate) fn rule(&self, facts: &Facts<'_>, can_receive: &dyn Fn(AccountId) -> bool) -> Ruling {
+        if facts.legs[0].kind == PaymentKind::Redeem
+            && let Some(relief) = self.relief(facts)
+        {
+            return Ruling::of_pay_out(self.compliance.policies(), facts, can_receive, relief);
+        }
+        Ruling::of(self.compliance.policies(), facts, can_receive)
+    }
+
+    /// A pay-out redeems a leaver's money at its successor, or at the issuer of a token.
+    #[cold]
+    fn relief(&self, facts: &Facts<'_>) -> Option<Relief> {
+        let [payment] = facts.legs else { return None };
+        let leaver = payment.debit.institution();
+        let successor = self.governance.get().charter.as_ref()?.departure(leaver)?.successor;
+        let is_pay_out = self.rules.version.frees_leavers
+            && facts.tested != Tested::Payee
+            && (payment.credit.institution() == successor || self.credits_token_issuer(payment));
+        let is_waived = self.consortium.get().waived.contains(&leaver);
+        is_pay_out.then_some(if is_waived { Relief::Limits } else { Relief::OwnRules })
     }
 
     /// Checks that `sender` sponsors the account and is not suspended.

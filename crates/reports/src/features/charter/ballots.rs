@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::{
-    AdminAction, AsOf, Ballot, Charter, Client, GovernanceView, Needed, Requirement, Resolution,
+    ActionClass, AdminAction, AsOf, Ballot, Charter, Client, GovernanceView, Needed, OperationError, OutcomeCode, Requirement, Resolution,
     ShapeChange, ValidatorOrder, operation, wall_clock,
 };
 use tributary_ledger::limits::RESOLUTION_MS_MAX;
@@ -13,7 +13,7 @@ use tributary_service::keys::Signer;
 use tributary_types::millis;
 
 use super::proposals::{Chains, Status};
-use crate::actions::outcome::{apply, definite};
+use crate::actions::outcome::{apply, definite, if_known};
 use crate::show::times::period_text;
 use crate::status::look;
 
@@ -23,6 +23,7 @@ pub const OWN_RESOLUTION_LASTS: Duration = Duration::from_secs(600);
 const LEAVING_WAIT: Duration = Duration::from_secs(15);
 pub const HAS_LEFT: &str =
     "It is carried out. Your institution has left, and its keys and certificates have lapsed.";
+pub const WEAKER: &str = "the accounts would move to a chain that may tolerate fewer faults";
 pub const ALONE: Requirement = Requirement { threshold: 1, delay_ms: 0 };
 
 /// The open proposal of these actions, or else a new one. The actions are of one class.
@@ -33,8 +34,11 @@ pub fn resolution_for(
 ) -> Result<Resolution> {
     let first = actions.first().context("there is nothing to propose")?;
     let view = chains.view_for(first)?;
-    let delay = Duration::from_millis(needed_for(&view.value, first)?.requirement.delay_ms);
-    let lasts = valid_for.saturating_add(delay);
+    let mut delay_ms = needed_for(&view.value, first)?.requirement.delay_ms;
+    if let Some(charter) = view.value.charter.as_ref().filter(|_| moves_slots(first)) {
+        delay_ms = delay_ms.max(charter.requirements.of(ActionClass::Validators).delay_ms);
+    }
+    let lasts = valid_for.saturating_add(Duration::from_millis(delay_ms));
     let longest = period_text(RESOLUTION_MS_MAX);
     ensure!(
         millis(lasts) < RESOLUTION_MS_MAX,
@@ -128,6 +132,9 @@ async fn leave(
     let Err(error) = apply(&hurried, operation(removal.clone().into())).await else {
         return Ok(());
     };
+    if error.downcast_ref().and_then(OperationError::code) == Some(OutcomeCode::RegistryConflict) {
+        return Err(error.context("your removal has passed, and `proposals enact` tries again"));
+    }
     let mut after = charter.trust.clone();
     after.remove_member(client.institution());
     let seen = look(topology, Box::pin(async { None })).await.processes;
@@ -145,6 +152,21 @@ pub const fn has_nodes(action: &AdminAction) -> bool {
         AdminAction::ChangeValidators(it) => !matches!(it.order, ValidatorOrder::Engine(_)),
         other => matches!(other, AdminAction::ChangeShape(ShapeChange::AddChain(_))),
     }
+}
+
+const fn moves_slots(action: &AdminAction) -> bool {
+    use ShapeChange::{MoveSlots, ResumeMove};
+    matches!(action, AdminAction::ChangeShape(MoveSlots(_) | ResumeMove(_)))
+}
+
+/// What a move needs because it goes to a weaker chain. `None` if [`needed_for`] holds.
+pub async fn needed_if_weaker(client: &Client, action: &AdminAction) -> Result<Option<Needed>> {
+    if !moves_slots(action) {
+        return Ok(None);
+    }
+    let needed = if_known(client.admin().needed(action).await)?.flatten();
+    let view = client.admin().governance(client.genesis().hf_chain()).await?;
+    Ok(needed.filter(|it| view.value.needed_for(action).as_ref() != Some(it)))
 }
 
 pub fn needed_for(view: &GovernanceView, action: &AdminAction) -> Result<Needed> {

@@ -5,11 +5,51 @@
 
 use anyhow::{Context as _, Result};
 use tributary_client::{
-    Backing, ChainId, ChainStatus, Client, Departure, EngineKind, EngineStage, InstitutionId,
+    Action, AdminAction, Backing, ChainId, ChainStatus, Charter, Client, Departure, EngineKind,
+    EngineStage, InstitutionId, PeerName, PublicKey, operation,
 };
+use tributary_ledger::limits::STATED_NODES_MAX;
+use tributary_service::Topology;
 
-use super::review::{Processes, REVIEW_WAIT, Review};
+use super::review::{Processes, REVIEW_WAIT, Review, listed};
 use super::words::list;
+use crate::actions::outcome::apply;
+
+/// At the successor of a removal: tells the ledger which node has each validator, so that it can check
+/// the quorums. Listed validators are included, because the leaver can unlist its own.
+pub async fn state_nodes(
+    client: &Client,
+    file: &Topology,
+    charter: Option<&Charter>,
+    actions: &[AdminAction],
+) -> Result<()> {
+    let departure = actions.iter().find_map(AdminAction::departure);
+    let Some((charter, leaver)) = charter.zip(departure) else { return Ok(()) };
+    if leaver.successor != client.institution() || !client.admin().guards_quorums().await? {
+        return Ok(());
+    }
+    let processes = Processes { file, ledger: listed(client).await?, trust: &charter.trust };
+    let mut nodes: Vec<(PublicKey, PeerName)> = Vec::new();
+    // The review tells of a chain that does not answer.
+    let chains = read_chains(client, &mut Vec::new()).await?;
+    for of in chains {
+        for (number, key) in of.keys {
+            if let Some(node) = processes.node_of(of.chain, number) {
+                nodes.push((key, node.parse()?));
+            }
+        }
+    }
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    // A validator that is left out counts as kept, so those of the remaining members come last.
+    nodes.sort_by_key(|(_, node)| {
+        owner(&processes, node.as_str()).is_some_and(|it| it != leaver.institution)
+    });
+    nodes.truncate(STATED_NODES_MAX);
+    let stated = apply(client, operation(Action::StateNodes(nodes))).await;
+    stated.context("cannot tell the ledger which nodes have the validators")
+}
 
 pub(super) async fn add(
     review: &mut Review,
@@ -52,6 +92,8 @@ struct ChainValidators {
     /// The numbers of the present validators, and then those after each step of a change in progress.
     sets: Vec<Vec<u16>>,
     answering: Vec<u16>,
+    /// With that of a joining validator. Empty if the chain does not answer.
+    keys: Vec<(u16, PublicKey)>,
 }
 
 async fn read_chains(client: &Client, notes: &mut Vec<String>) -> Result<Vec<ChainValidators>> {
@@ -66,8 +108,13 @@ async fn read_chains(client: &Client, notes: &mut Vec<String>) -> Result<Vec<Cha
     for chain in chains {
         let seen = engines.iter().find(|it| it.chain == chain);
         let replicas = seen.map_or(&[][..], |it| &it.replicas);
+        let mut keys = Vec::new();
         let (mut set, change) = match hurried.admin().validators(chain).await {
-            Ok(view) => (view.value.validators.numbers, view.value.validators.change),
+            Ok(view) => {
+                let now = view.value.validators;
+                keys.extend(now.all().filter_map(|number| Some((number, now.key_of(number)?))));
+                (now.numbers, now.change)
+            }
             Err(error) => {
                 notes.push(format!("Chain {chain} is judged by the router's topology: {error}."));
                 (replicas.iter().map(|it| it.0).collect(), None)
@@ -83,7 +130,7 @@ async fn read_chains(client: &Client, notes: &mut Vec<String>) -> Result<Vec<Cha
         let is_raft = seen.is_some_and(|it| it.stage == EngineStage::Raft);
         let engine = if is_raft { EngineKind::Raft } else { EngineKind::Bft };
         let answering = replicas.iter().filter(|it| it.1.is_some()).map(|it| it.0).collect();
-        all.push(ChainValidators { chain, engine, sets, answering });
+        all.push(ChainValidators { chain, engine, sets, answering, keys });
     }
     Ok(all)
 }
@@ -178,6 +225,7 @@ mod tests {
             chain: ChainId::new(1),
             engine,
             sets: sets.iter().map(|it| it.to_vec()).collect(),
+            keys: Vec::new(),
             answering: (0..9).filter(|it| !down.contains(it)).collect(),
         };
         let mut review = Review::default();

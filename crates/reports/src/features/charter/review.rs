@@ -11,7 +11,9 @@ use tributary_client::{
 };
 use tributary_service::Topology;
 
+use super::ballots::{WEAKER, needed_if_weaker};
 use super::dependencies;
+pub use super::dependencies::state_nodes;
 
 /// How long a review waits for a chain or node that it can do without.
 pub(super) const REVIEW_WAIT: Duration = Duration::from_secs(3);
@@ -62,6 +64,8 @@ impl Review {
                             .push(format!("The ledger's topology is not known: {error}.")),
                     }
                     review.notes.extend(processes.holders(&hurried, action).await);
+                } else if needed_if_weaker(client, action).await?.is_some() {
+                    review.notes.push(format!("It is of the class validators, because {WEAKER}."));
                 }
             }
             Ok(review)
@@ -75,7 +79,7 @@ impl Review {
             self.dependencies.is_empty(),
             "nothing was signed or changed, because the cluster depends on that member.\n  {}\nOnly if the \
              member prevents these steps, use --despite-dependencies on the command line. A chain that loses \
-             its quorum stays down",
+             its quorum stays down, so under rules 9 the ledger refuses that if it knows the nodes",
             self.dependencies.join("\n  ")
         );
         Ok(())
@@ -86,7 +90,7 @@ impl Review {
     }
 }
 
-async fn listed(client: &Client) -> Result<LedgerTopology> {
+pub(super) async fn listed(client: &Client) -> Result<LedgerTopology> {
     Ok(client.admin().prove_topology().await?.map(|it| it.topology).unwrap_or_default())
 }
 

@@ -1,6 +1,7 @@
 //! The members suspend, reinstate and remove each other. The two institutions of the genesis are spared,
 //! because their front-ends need a final answer to every order.
 
+use tributary_chain::Action;
 use tributary_chain::charter::{Charter, CharterChange};
 use tributary_chain::membership::Departure;
 
@@ -24,15 +25,22 @@ impl Workload {
         let departed = charter.inactive.departed.iter().map(|it| (it.institution, it.name));
         let all = members.chain(departed).filter(|(id, _)| ![BANK, SHOPS].contains(id));
         let (institution, name) = *self.prng.pick(&all.collect::<Vec<_>>())?;
+        let has_version_9 = context.archive.version(context.cluster.hf) >= 9;
         let change = match self.prng.below(10) {
             0..3 if charter.departure(institution).is_some() => {
                 CharterChange::Recover(self.new_keys(institution, name))
+            }
+            3..6 if has_version_9 && charter.departure(institution).is_some() => {
+                CharterChange::WaiveLimits(institution)
             }
             0..4 if charter.is_suspended(institution) => CharterChange::Reinstate(institution),
             0..5 => CharterChange::Suspend(institution),
             _ => {
                 let successor = self.prng.pick(&charter.members)?.institution;
                 let departure = Departure { institution, name, successor };
+                if has_version_9 && self.prng.below(2) == 0 {
+                    self.state_nodes(departure, charter, context);
+                }
                 self.draft_change(CharterChange::Remove(departure), context);
                 let absent = [None, Some(institution), Some(successor)];
                 self.members.drafts.last_mut()?.absent = *self.prng.pick(&absent)?;
@@ -40,6 +48,21 @@ impl Workload {
             }
         };
         self.draft_change(change, context);
+        Some(())
+    }
+
+    /// The successor places each validator of one chain on a node of its own, the leaver or nobody.
+    fn state_nodes(&mut self, of: Departure, charter: &Charter, context: &Context) -> Option<()> {
+        let hf = context.checks.ledger(context.cluster.hf)?;
+        let peers = hf.channel_status().into_iter().map(|it| it.peer);
+        let chain = *self.prng.pick(&peers.chain([hf.chain()]).collect::<Vec<_>>())?;
+        let own = charter.member(of.successor)?.name.as_str();
+        let owners = [own, own, of.name.as_str(), of.name.as_str(), "nobody"];
+        let mut nodes = Vec::new();
+        for key in context.checks.ledger(chain)?.validator_set().keys() {
+            nodes.push((*key, format!("{}-node", self.prng.pick(&owners)?).parse().ok()?));
+        }
+        self.members.outbox.push((of.successor, Action::StateNodes(nodes)));
         Some(())
     }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tributary_types::{AccountId, Amount, InstitutionId, RuleId};
 
 use super::release::ReleasedPolicy;
-use super::rule::{Consequence, Facts};
+use super::rule::{Consequence, Facts, Rule};
 use crate::signers::Signers;
 
 /// The cluster's, and that of the payer's institution.
@@ -33,6 +33,28 @@ pub struct Fee {
     pub amount: Amount,
 }
 
+/// The rules that a payment is spared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relief {
+    /// The fees of the account's institution.
+    OwnFee,
+    /// All rules of the account's institution.
+    OwnRules,
+    /// Those, and the cluster's limits and fees.
+    Limits,
+}
+
+impl Relief {
+    fn skips(self, rule: &Rule, is_own: bool) -> bool {
+        let is_fee = matches!(rule.then, Consequence::Fee(_));
+        match self {
+            Self::OwnFee => is_own && is_fee,
+            Self::OwnRules => is_own,
+            Self::Limits => is_own || is_fee || rule.is_limit(),
+        }
+    }
+}
+
 impl Ruling {
     /// `policies` ascend by their ids. A fee is not taken if `can_receive` denies its merchant.
     #[inline(always)]
@@ -44,8 +66,19 @@ impl Ruling {
     ) -> Self {
         match needs_totals_if_none_applies(policies, facts) {
             Some(needs_totals) => Self { needs_totals, ..Self::default() },
-            None => Self::with_consequences(policies, facts, can_receive),
+            None => Self::with_consequences(policies, facts, can_receive, None),
         }
+    }
+
+    /// As [`Ruling::of`], without the rules that `relief` names.
+    #[must_use]
+    pub fn of_pay_out(
+        policies: &[ReleasedPolicy],
+        facts: &Facts<'_>,
+        can_receive: &dyn Fn(AccountId) -> bool,
+        relief: Relief,
+    ) -> Self {
+        Self::with_consequences(policies, facts, can_receive, Some(relief))
     }
 
     #[inline(never)]
@@ -53,13 +86,15 @@ impl Ruling {
         policies: &[ReleasedPolicy],
         facts: &Facts<'_>,
         can_receive: &dyn Fn(AccountId) -> bool,
+        relief: Option<Relief>,
     ) -> Self {
+        let of_rules = |facts: &Facts<'_>| Self::of_rules(policies, facts, relief);
         let is_due = |fee: &Fee| !fee.amount.is_zero() && can_receive(fee.merchant);
-        let (mut ruling, fees) = Self::of_rules(policies, facts);
+        let (mut ruling, fees) = of_rules(facts);
         let mut fees = fees.map(|it| it.filter(is_due));
         // Otherwise a small leg could choose the rate for the whole split.
         for leg in facts.legs.iter().filter(|_| facts.legs.len() > 1) {
-            let (_, of_leg) = Self::of_rules(policies, &Facts { legs: from_ref(leg), ..*facts });
+            let (_, of_leg) = of_rules(&Facts { legs: from_ref(leg), ..*facts });
             for (fee, other) in fees.iter_mut().zip(of_leg.map(|it| it.filter(is_due))) {
                 if other.map(|it| it.amount) > fee.map(|it| it.amount) {
                     *fee = other;
@@ -70,7 +105,7 @@ impl Ruling {
         if !ruling.fees.is_empty() && ruling.refusal.is_none() {
             // The lowest balance must remain after the fees too.
             let balance = facts.balance.checked_sub(ruling.fee_sum()).unwrap_or_default();
-            let (after, _) = Self::of_rules(policies, &Facts { balance, ..*facts });
+            let (after, _) = of_rules(&Facts { balance, ..*facts });
             ruling.refusal = after.refusal;
             let further = after.approvals.into_iter();
             let further: Vec<_> = further.filter(|it| !ruling.approvals.contains(it)).collect();
@@ -85,7 +120,11 @@ impl Ruling {
     }
 
     /// Without fees. They are returned beside it: the cluster's, and the institution's.
-    fn of_rules(policies: &[ReleasedPolicy], facts: &Facts<'_>) -> (Self, [Option<Fee>; FEES_MAX]) {
+    fn of_rules(
+        policies: &[ReleasedPolicy],
+        facts: &Facts<'_>,
+        relief: Option<Relief>,
+    ) -> (Self, [Option<Fee>; FEES_MAX]) {
         let (account, asset) = (facts.account(), facts.legs[0].asset);
         let (mut ruling, mut fees) = (Self::default(), [None; FEES_MAX]);
         for released in binding(policies, account.institution()) {
@@ -95,7 +134,9 @@ impl Ruling {
                     continue;
                 }
                 ruling.needs_totals |= rule.when.has_totals();
-                if !rule.when.hold_for(facts) {
+                if !rule.when.hold_for(facts)
+                    || relief.is_some_and(|it| it.skips(rule, table.policy.owner.is_some()))
+                {
                     continue;
                 }
                 let place = u8::try_from(place).unwrap_or(u8::MAX);
