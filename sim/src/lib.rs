@@ -31,6 +31,7 @@ mod idle_reads;
 pub mod model;
 pub mod node;
 pub mod orders;
+pub mod purposes;
 mod readers;
 pub mod relay;
 mod restore;

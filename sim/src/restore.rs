@@ -18,7 +18,8 @@ use tributary_chain::certificate::Vote;
 use tributary_chain::epoch::{CertifiedBlock, Cut, Epoch, EpochStart, Restore, ShortId};
 use tributary_chain::{Certificate, Delivery, Header};
 use tributary_ledger::Ledger;
-use tributary_ledger::sealed::{LogId, SealedInfo, SealedPage};
+use tributary_ledger::sealed::SealedPage;
+use tributary_ledger::shape::ChainStatus;
 use tributary_replica::bft::BftMessage;
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{CertifiedHeader, ExecutedBlock, PeerMessage, Replica};
@@ -29,7 +30,6 @@ use crate::check::{Violation, Witness};
 use crate::cluster::validator_key;
 use crate::context::Context;
 use crate::node::disk::Disk;
-use crate::node::sealed::copies;
 use crate::runtime::event::{Ask, Event};
 use crate::runtime::prng::{Chance, Prng};
 use crate::runtime::trace::Place;
@@ -42,6 +42,8 @@ const UP_US: u64 = 6_000_000;
 /// The time with faults that a restore adds to a run.
 pub const RESTORE_MS: u64 = (DOWN_US + UP_US) / 1_000;
 const STEP_US: u64 = 10_000;
+/// In a run with growth, the backup waits this long for a move.
+const MOVE_AWAITED_US: u64 = 3_000_000;
 const FORGES_START: Chance = Chance::percent(50);
 const BRINGS_VOTES: Chance = Chance::percent(2);
 
@@ -53,11 +55,22 @@ pub type SentVotes = BTreeMap<(ChainId, BlockHeight), BTreeSet<Vec<u8>>>;
 struct Lost {
     deliveries: Vec<Arc<Delivery>>,
     payments: Vec<ArchivedPayment>,
+    redeems: Vec<ArchivedPayment>,
     /// Of each branch.
     votes: Vec<SentVotes>,
 }
 
 impl Context {
+    fn is_moving(&self) -> bool {
+        self.growth.shape.as_ref().is_some_and(|it| it.step.is_some())
+    }
+
+    /// A backup omits such a chain, but the checkers cannot forget its blocks.
+    fn has_joining_chain(&self) -> bool {
+        let mut coming = self.cluster.planned.iter().filter(|it| self.cluster.comes_up(**it));
+        coming.any(|it| self.growth.status(*it) == Some(ChainStatus::Joining))
+    }
+
     pub(crate) fn keep_for_restore(&mut self, chain: ChainId, message: &PeerMessage) {
         let height = match message {
             _ if self.scenario.backup_at_ms.is_none() => return,
@@ -85,6 +98,7 @@ impl World {
         }
         self.restore(backup, 1)?;
         self.context.archive.lost = lost.payments;
+        self.context.archive.lost_redeems = lost.redeems;
         let mut prng = Prng::new(self.context.scenario.seed).fork("lost");
         self.run_steps(DOWN_US + UP_US, |world| {
             world.bring_lost(&lost.deliveries, &mut prng);
@@ -101,15 +115,23 @@ impl World {
         self.run_to_first_fault()?;
         let Some(backup) = self.run_to_backup(at_us)? else { return Ok(()) };
         let cuts = restore_of(&backup);
-        let is_lost = |header: &Header| header.height > cuts.cut(header.chain).height.next();
+        // A chain that is born in a branch has the same keys as its namesake in the run.
+        let has_cut = |chain: ChainId| cuts.cuts.iter().any(|it| it.chain == chain);
+        let is_lost = |header: &Header| {
+            has_cut(header.chain) && header.height > cuts.cut(header.chain).height.next()
+        };
         if is_restored {
             self.restore(backup, 2)?;
         }
         self.run_steps(if is_restored { DOWN_US + UP_US } else { UP_US }, |branch| {
             let carried = branch.context.lies.take_deliveries().into_iter();
-            lost.deliveries.extend(carried.filter(|it| is_lost(&it.header)));
+            lost.deliveries
+                .extend(carried.filter(|it| is_lost(&it.header) && has_cut(it.leaf.peer)));
         })?;
+        self.context.lies.votes.retain(|(chain, _), _| has_cut(*chain));
         lost.votes.push(std::mem::take(&mut self.context.lies.votes));
+        let redeems = self.context.archive.others.drain(..).filter(|it| it.is_committed_redeem());
+        lost.redeems.extend(redeems.filter(|it| it.proof().is_some_and(|it| is_lost(&it.header))));
         let paid = self.context.archive.paid.drain(..);
         lost.payments.extend(paid.filter(|it| it.proof().is_some_and(|it| is_lost(&it.header))));
         Ok(())
@@ -130,6 +152,11 @@ impl World {
         let last_us = (self.context.scenario.faulty_ms - RESTORE_MS) * 1_000;
         for step in at_us / STEP_US..=last_us / STEP_US {
             self.run_until(step * STEP_US)?;
+            let context = &self.context;
+            let awaits_move = context.scenario.growth && context.now_us < at_us + MOVE_AWAITED_US;
+            if context.has_joining_chain() || awaits_move && !context.is_moving() {
+                continue;
+            }
             let newest = |chain: &ChainId| {
                 let height = self.context.checks.height(*chain);
                 let replicas = self.nodes.iter().filter_map(|node| node.hosted.get(chain));
@@ -137,7 +164,8 @@ impl World {
                 let mut ledgers = ledgers.filter(|it| !it.has_missing_sealed());
                 Some((*chain, ledgers.find(|it| it.header().height == height)?))
             };
-            let all: Option<Vec<_>> = self.context.cluster.chains.iter().map(newest).collect();
+            let active = context.rosters.keys().filter(|it| context.is_active(**it));
+            let all: Option<Vec<_>> = active.map(newest).collect();
             if let Some(all) = all {
                 return Ok(Some(all.into_iter().map(|(id, it)| (id, it.clone())).collect()));
             }
@@ -148,13 +176,29 @@ impl World {
     /// As `backup restore` on every machine. `attempt` changes the epoch's random number.
     fn restore(&mut self, backup: Backup, attempt: u64) -> Result<(), Violation> {
         self.end_twins(|_, _| true);
+        if self.context.scenario.growth {
+            self.add_new_nodes();
+        }
         let (restore, context) = (restore_of(&backup), &mut self.context);
         context.note(Place::World, 0, "restore: all nodes", [attempt, 0]);
         context.checks.restored(&restore);
         self.nonces = Prng::new(context.scenario.seed).fork_nth("nonces", attempt);
         let sealed: Vec<_> = backup.values().map(|it| sealed_pages(it, context)).collect();
-        self.damaged.clear();
+        let cases = [
+            ("restore: during a move", context.is_moving()),
+            ("restore: sealed pages", sealed.iter().any(|it| !it.is_empty())),
+            ("restore: under a charter", backup.values().any(|it| it.charter().is_some())),
+        ];
+        cases.iter().filter(|it| it.1).for_each(|it| context.checks.tally.count(it.0));
         for node in &mut self.nodes {
+            if context
+                .cluster
+                .added_chain_of(node.number)
+                .is_some_and(|it| !backup.contains_key(&it))
+            {
+                continue;
+            }
+            self.damaged.remove(&node.number);
             node.end(context);
             node.is_dead = false;
             context.checks.replaced(node.number);
@@ -176,7 +220,7 @@ impl World {
             }
             let (index, pages) = (header.height.get(), ledger.take_all_pages());
             let checkpoint = Checkpoint { index, term: 1, header, pages };
-            for validator in 0..context.cluster.replicas() {
+            for validator in context.cluster.placed(chain).to_vec() {
                 let disk = context.disk(context.cluster.home(chain, validator));
                 sealed.iter().for_each(|page| disk.sealed_mut(chain).put(page.clone()));
                 disk.save(chain, &checkpoint, true);
@@ -230,11 +274,16 @@ impl World {
             Some(_) => !replica.ledger().epochs().begun.is_empty(),
             None => replica.is_leader(),
         };
-        let view = replicas.find(|it| knows(&it.replica))?.replica.ledger().epochs_view();
+        let ledger = replicas.find(|it| knows(&it.replica))?.replica.ledger();
+        let view = ledger.epochs_view();
         let header = self.context.checks.header(cluster.hf, view.since)?.clone();
         let hash = header.hash(&cluster.hash);
-        let vote = |index| Vote::sign(index, &validator_key(cluster.hf, index), &hash);
-        let certificate = Certificate::new((0..cluster.replicas()).map(vote).collect());
+        let signers = (0..).zip(&self.context.checks.validators.signers(&header)?.numbers);
+        let votes =
+            signers.map(|(index, it)| Vote::sign(index, &validator_key(cluster.hf, *it), &hash));
+        // A user chain's backup may be from before a change of these validators.
+        let successions = ledger.validators().successions.clone();
+        let certificate = Certificate { successions, ..Certificate::new(votes.collect()) };
         let hf_block = Some(CertifiedBlock { header, descendants: Vec::new(), certificate });
         Some(EpochStart { epochs: view.epochs.begun, hf_block })
     }
@@ -282,15 +331,13 @@ impl World {
     }
 }
 
-/// A real restore makes them again. The ledger has only those in memory that no disk has yet.
+/// A real restore makes them again from the blocks, as the checkers' ledger has done.
 fn sealed_pages(ledger: &Ledger, context: &Context) -> Vec<SealedPage> {
-    let logs = LogId::ALL.into_iter();
-    let stored =
-        |page: SealedInfo| copies(ledger.chain(), &page, context).next().map(|(_, it)| it.clone());
-    logs.flat_map(|log| ledger.sealed_pages(log)).filter_map(stored).collect()
+    let Some(whole) = context.checks.ledger(ledger.chain()) else { return Vec::new() };
+    whole.resident_sealed().map(|(_, page)| page).collect()
 }
 
-fn restore_of(backup: &Backup) -> Restore {
+pub(crate) fn restore_of(backup: &Backup) -> Restore {
     let cut = |&Header { chain, height, time, .. }: &Header| Cut { chain, height, time };
     Restore { backup: ShortId(1), cuts: backup.values().map(Ledger::header).map(cut).collect() }
 }

@@ -9,16 +9,13 @@ use std::collections::BTreeMap;
 use tributary_chain::epoch::Restore;
 use tributary_chain::{Body, Header};
 use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
-use tributary_routing::{route_account, routing_account};
-use tributary_types::{AccountClass, AccountId, ChainId, Encode, OutcomeCode, PaymentId};
+use tributary_types::{AccountId, ChainId, Encode, OutcomeCode, PaymentId};
 
-use super::Checks;
+use super::{Checks, Violation};
 use crate::cluster::Cluster;
 use crate::model::{Authority, Model, Rules};
+use crate::purposes::barriers::Embargo;
 use crate::runtime::tally::Tally;
-
-/// From this version on, a chain keeps no key for a user of another chain.
-const FIRST_WITH_STRAYS: u64 = 8;
 
 pub struct Predicted {
     model: Model,
@@ -28,10 +25,7 @@ pub struct Predicted {
     /// after every block.
     every: u64,
     blocks: u64,
-    /// The model knows no epochs, so it follows a run only up to a restore.
-    is_stopped: bool,
-    /// Those of the last block, once the model has stopped.
-    strays: Vec<(PaymentId, AccountId)>,
+    embargo: Embargo,
 }
 
 impl Checks {
@@ -39,6 +33,13 @@ impl Checks {
     #[must_use]
     pub fn ledger(&self, chain: ChainId) -> Option<&Ledger> {
         self.predicted.in_memory.get(&chain)
+    }
+
+    pub(super) fn check_embargo(&mut self, header: &Header, body: &Body, outcomes: &BlockOutcomes) {
+        if let Some(ledger) = self.predicted.in_memory.get(&header.chain) {
+            let checked = self.predicted.embargo.executed(ledger, body, outcomes);
+            self.report(checked.map_err(Violation::at("purposes: embargo", header)));
+        }
     }
 }
 
@@ -50,8 +51,7 @@ impl Predicted {
             in_memory: BTreeMap::new(),
             every,
             blocks: 0,
-            is_stopped: false,
-            strays: Vec::new(),
+            embargo: Embargo::default(),
         };
         for chain in cluster.chains.iter().filter(|_| has_upgrades) {
             predicted.add_ledger(&cluster.genesis, *chain)?;
@@ -70,9 +70,11 @@ impl Predicted {
     }
 
     pub fn restored(&mut self, restore: &Restore) -> Result<(), String> {
-        self.is_stopped = true;
-        let restored =
-            self.in_memory.values_mut().try_for_each(|it| it.execute_restore(restore).map(drop));
+        self.model.restored(restore);
+        let ledgers = self.in_memory.values_mut();
+        let mut ledgers =
+            ledgers.filter(|it| restore.cuts.iter().any(|cut| cut.chain == it.chain()));
+        let restored = ledgers.try_for_each(|it| it.execute_restore(restore).map(drop));
         restored.map_err(|error| error.to_string())
     }
 
@@ -85,9 +87,10 @@ impl Predicted {
         tally: &mut Tally,
     ) -> Result<(), String> {
         let followed = match self.in_memory.get_mut(&header.chain) {
-            None if self.is_stopped => return Ok(()),
             // The restore has appended this block.
-            Some(ledger) if ledger.header() == header => return Ok(()),
+            Some(ledger) if ledger.header() == header => {
+                self.model.follow_ledger(body, ledger, outcomes)
+            }
             None => self.model.follow(body, header, outcomes).map(drop),
             Some(ledger) => {
                 // After a restore, the root in the header also names the epoch.
@@ -104,10 +107,6 @@ impl Predicted {
                          from disk has {own:?}"
                     ));
                 }
-                if self.is_stopped {
-                    self.strays = strays(ledger, body);
-                    return Ok(());
-                }
                 self.model.follow_ledger(body, ledger, outcomes)
             }
         };
@@ -120,14 +119,11 @@ impl Predicted {
     }
 
     pub fn strays(&self, chain: ChainId) -> &[(PaymentId, AccountId)] {
-        if self.is_stopped { &self.strays } else { self.model.strays(chain) }
+        self.model.strays(chain)
     }
 
     /// Compares the newest state of a chain: its channels always, the rest sometimes.
     pub fn state(&mut self, ledger: &Ledger) -> Result<(), String> {
-        if self.is_stopped {
-            return Ok(());
-        }
         self.blocks += 1;
         if self.blocks.is_multiple_of(self.every) {
             return self.whole(ledger);
@@ -137,27 +133,7 @@ impl Predicted {
 
     /// Compares the whole state of a chain.
     pub fn whole(&self, ledger: &Ledger) -> Result<(), String> {
-        if self.is_stopped {
-            return Ok(());
-        }
         let with_pages = self.in_memory.get(&ledger.chain()).unwrap_or(ledger);
         self.model.compare_apart(ledger, with_pages).map_err(|difference| difference.to_string())
     }
-}
-
-/// As [`Model::strays`], for a block that `ledger` has just executed and in which no slot moved.
-fn strays(ledger: &Ledger, body: &Body) -> Vec<(PaymentId, AccountId)> {
-    let rules = ledger.rules();
-    if rules.version < FIRST_WITH_STRAYS || rules.since == ledger.header().height {
-        return Vec::new();
-    }
-    let is_elsewhere = |account: AccountId| {
-        account.class() == AccountClass::User
-            && route_account(account, ledger.routes()) != ledger.chain()
-    };
-    let payments = body.batches.iter().flat_map(|it| &it.payments).filter_map(|it| it.parse().ok());
-    payments
-        .map(|it| (it.id, routing_account(it.debit, it.credit)))
-        .filter(|it| is_elsewhere(it.1))
-        .collect()
 }

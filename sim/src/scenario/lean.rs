@@ -19,11 +19,25 @@ const CALM: u64 = 30;
 const FAULTY_S_MAX: u64 = 450;
 /// Readers, and routers that watch the validators, ask this many times less often.
 const READS_RARER: u64 = 10;
+const SPARSE_CALM_MIN: u64 = 10;
 
 impl Scenario {
     #[must_use]
     pub const fn is_lean(&self) -> bool {
         self.lone_chain.is_some()
+    }
+
+    /// Whether the run saves the work that does not fall with the number of orders.
+    #[must_use]
+    pub fn is_sparse(&self) -> bool {
+        let is_calm = self.passes_third_release() && self.calm >= SPARSE_CALM_MIN;
+        self.is_lean() || is_calm && self.profile.name != "links"
+    }
+
+    /// By how many times the rounds of optional features are rarer. They must still finish their set-up.
+    #[must_use]
+    pub fn rounds_rarer(&self) -> u64 {
+        if self.is_sparse() && !self.is_lean() { self.calm / 2 } else { self.calm }
     }
 
     /// The size of a chain's first set.
@@ -40,8 +54,8 @@ impl Scenario {
 
     /// By how many times the pauses between reads are longer than usual.
     #[must_use]
-    pub const fn reads_rarer(&self) -> u64 {
-        if self.is_lean() { READS_RARER } else { 1 }
+    pub fn reads_rarer(&self) -> u64 {
+        if self.is_sparse() { READS_RARER } else { 1 }
     }
 
     pub(super) fn into_lean(self, given: &Overrides) -> Self {

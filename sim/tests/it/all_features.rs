@@ -5,7 +5,7 @@ use tributary_sim::run::run;
 use tributary_sim::scenario::{Engine, Overrides, Scenario};
 
 /// A line of the tally for each feature.
-const LINES: [&str; 7] = [
+const LINES: [&str; 9] = [
     "rules: upgraded from 7",
     "charter: adopted",
     "clearing: within the share",
@@ -13,6 +13,8 @@ const LINES: [&str; 7] = [
     "orders: customer blocked",
     "growth: account moved",
     "sealed: a key answers",
+    "purposes: exits",
+    "purposes: backups",
 ];
 
 const SEEDS_MAX: u64 = 20;
@@ -22,6 +24,7 @@ fn check(engine: Engine, first_seed: u64, further_lines: &[&str]) {
     let given = Overrides {
         engine,
         first_rules: Some(7),
+        last_rules: Some(9),
         growth: Some(true),
         sealing: Some(true),
         charter: true,

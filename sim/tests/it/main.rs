@@ -18,6 +18,7 @@ mod model_operations;
 mod model_workload;
 mod model_world;
 mod policies;
+mod purposes;
 mod quick;
 mod quorum;
 mod regressions;

@@ -18,3 +18,19 @@ fn nothing_comes_of_the_blocks_that_a_restore_has_lost() {
     ];
     reach(&lines, 1..=40, |_| given.clone());
 }
+
+#[test]
+fn a_restore_meets_moves_sealed_pages_and_a_charter() {
+    let given = Overrides {
+        restores: true,
+        last_rules: Some(9),
+        growth: Some(true),
+        sealing: Some(true),
+        charter: true,
+        chains: Some(3),
+        faulty_ms: Some(12_000),
+        ..Overrides::default()
+    };
+    let lines = ["restore: during a move", "restore: sealed pages", "restore: under a charter"];
+    reach(&lines, 1..=40, |_| given.clone());
+}

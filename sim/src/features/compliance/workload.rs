@@ -26,6 +26,7 @@ use crate::cluster::{BANK, POUND, SHOPS};
 use crate::context::Context;
 use crate::features::charter::workload::preparations;
 use crate::orders::{Order, OrderNumber};
+use crate::purposes::barriers::Embargo;
 use crate::runtime::prng::{Chance, Prng};
 use crate::workload::Workload;
 use crate::workload::customers::ledger_of;
@@ -104,6 +105,10 @@ impl Workload {
             steps.push((sender, change));
         }
         steps.extend(self.appointments(&view, context).into_iter().map(|it| (BANK, it)));
+        if context.scenario.passes_third_release() {
+            let is_wanted = context.now_us / plan_us(context) % 3 == 2;
+            steps.extend(Embargo::next_step(&view, is_wanted).map(|it| (BANK, it)));
+        }
         steps.retain(|_| self.prng.happens(DECIDES));
         steps.into_iter().map(|(by, it)| (by, Action::ChangeCompliance(Box::new(it)))).collect()
     }
@@ -116,7 +121,7 @@ impl Workload {
         plan: &Prng,
         context: &Context,
     ) -> Option<ComplianceChange> {
-        let turn = (context.now_us + plan.fork("phase").below(PLAN_US)) / PLAN_US;
+        let turn = (context.now_us + plan.fork("phase").below(plan_us(context))) / plan_us(context);
         let newest = view.published.iter().find(|it| it.0 == policy).map_or(0, |it| it.1);
         let present = view.releases.iter().find(|it| it.policy == policy);
         let (mut prng, version) = (plan.fork_nth("release", turn), newest + 1);
@@ -155,6 +160,11 @@ impl Workload {
     }
 }
 
+/// With rare rounds, plans would change faster than they are released.
+fn plan_us(Context { scenario, .. }: &Context) -> u64 {
+    PLAN_US * if scenario.is_sparse() && !scenario.is_lean() { scenario.calm } else { 1 }
+}
+
 fn some_release(
     policy: PolicyId,
     newest: u32,
@@ -184,6 +194,6 @@ pub(crate) fn in_force(ledger: &Ledger) -> ComplianceView {
     }
 }
 
-fn name(text: &str) -> AccountName {
+pub(crate) fn name(text: &str) -> AccountName {
     text.parse().expect("the workload's names are valid")
 }

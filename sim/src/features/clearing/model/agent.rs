@@ -6,8 +6,8 @@ use tributary_chain::clearing::{
     AgentOrder, AgentStep, Backing, Schedule, Wire, WireKey, WirePurpose,
 };
 use tributary_types::OutcomeCode::{
-    AmountOverflow, AmountZero, InsufficientFunds, KeyReused, Malformed, RegistryConflict,
-    StatusConflict, Unauthorized,
+    AmountOverflow, AmountZero, InsufficientFunds, KeyReused, LimitReached, Malformed,
+    RegistryConflict, StatusConflict, Unauthorized,
 };
 use tributary_types::{Amount, AssetId, InstitutionId, TimeMs};
 
@@ -17,6 +17,7 @@ use crate::model::rules::PAYMENT_MAX;
 
 const PERIOD_MS_MIN: u64 = 1_000;
 const PERIOD_MS_MAX: u64 = 366 * 24 * 3_600_000;
+const LOST_WINDOWS_MAX: u64 = 256;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AgentBooks {
@@ -28,6 +29,8 @@ pub(crate) struct AgentBooks {
     /// With the next closing time.
     pub schedule: Option<(Schedule, TimeMs)>,
     is_closing: bool,
+    /// From a restore until the agent resumes.
+    pub(super) awaits_wires: bool,
     /// The number of payments in all closed windows.
     payments_closed: u64,
 }
@@ -35,7 +38,7 @@ pub(crate) struct AgentBooks {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Member {
     cover: i128,
-    /// Its opening position, until a window has it.
+    /// Its opening position and its wires for lost windows, until a window has them.
     pub(super) carried: i128,
     /// The net of its payments in all closed windows.
     closed: i128,
@@ -65,18 +68,27 @@ impl Chain {
         by: InstitutionId,
         order: &AgentOrder,
     ) -> Result<(), Refused> {
-        let (asset, now) = (order.asset, self.block.time);
+        let (asset, now, epoch) = (order.asset, self.block.time, self.epoch);
         let backing = self.clearing.schemes.get(&asset).map(|it| it.backing);
         if backing != Some(Backing::Agent(by)) || self.governance.is_suspended(by) {
             return self.tally(Err((Unauthorized, "clearing: refused, not the agent")));
         }
         let books = &mut self.books(asset).agent;
         match order.step {
-            AgentStep::Confirm(ref wire) => return self.confirm(asset, wire),
+            AgentStep::Confirm(ref wire) => {
+                self.confirm(asset, wire)?;
+                if self.figures(asset, Some(wire.member)).share < 0 {
+                    self.books(asset).covered_since = None;
+                }
+            }
+            AgentStep::Close(window) if (1..=books.windows).contains(&window) => {}
+            AgentStep::Close(_) | AgentStep::Release(_) if books.awaits_wires => {
+                return Err(StatusConflict.into());
+            }
             AgentStep::Release((window, member)) => return self.release(asset, window, member),
             AgentStep::Close(window) => {
-                require((1..=books.windows + 1).contains(&window), RegistryConflict)?;
-                books.is_closing |= window > books.windows;
+                require(window == books.windows + 1, RegistryConflict)?;
+                books.is_closing = true;
             }
             AgentStep::Schedule(None) => books.schedule = None,
             AgentStep::Schedule(Some(new)) => {
@@ -90,8 +102,15 @@ impl Chain {
                     .filter(|(old, _)| *old == new)
                     .or(Some((new, next_closing(new, now))));
             }
-            // The model knows no restore.
-            AgentStep::Resume(_) => return Err(RegistryConflict.into()),
+            AgentStep::Resume(named) | AgentStep::CloseLost((named, _)) if epoch != Some(named) => {
+                return Err(RegistryConflict.into());
+            }
+            AgentStep::Resume(_) => books.awaits_wires = false,
+            AgentStep::CloseLost((_, last)) => {
+                require(books.awaits_wires || last <= books.windows, StatusConflict)?;
+                require(last <= books.windows + LOST_WINDOWS_MAX, LimitReached)?;
+                books.windows = books.windows.max(last);
+            }
         }
         Ok(())
     }
@@ -126,14 +145,21 @@ impl Chain {
             None => {}
         }
         require(self.registry.institutions.contains_key(&member), Malformed)?;
-        require(!wire.is_lost, StatusConflict)?;
+        let awaits_wires = self.books(asset).agent.awaits_wires;
+        require(awaits_wires || !wire.is_lost, StatusConflict)?;
         let (cover, headroom, line) = self.effect_of(asset, wire)?;
+        require(cover >= 0 || awaits_wires == wire.is_lost, StatusConflict)?;
         require(self.books(asset).agent.member(member).cover + cover >= 0, InsufficientFunds)?;
-        self.check_withdrawal(asset, Some(member), -headroom)?;
+        if !wire.is_lost {
+            self.check_withdrawal(asset, Some(member), -headroom)?;
+        }
 
         let books = &mut self.books(asset).agent;
         if let WirePurpose::Settle(window) | WirePurpose::SettleByCover(window) = purpose {
             books.transfer(window, member)?.is_settled = true;
+        }
+        if let WirePurpose::PaidIn(_) | WirePurpose::PaidOut(_) = purpose {
+            books.member(member).carried += headroom;
         }
         books.member(member).cover += cover;
         books.wires.insert(wire.key.clone(), (member, purpose));
@@ -151,14 +177,19 @@ impl Chain {
             require(amount.get() > 0, AmountZero)?;
             require(amount.get() <= PAYMENT_MAX, AmountOverflow)?;
             let change = sign * amount.get().cast_signed();
-            Ok((change, change, line))
+            Ok::<_, Refused>((change, change, line))
+        };
+        let of_lost_window = |amount, sign| {
+            require(wire.is_lost, Malformed)?;
+            of_cover(amount, sign, "clearing: wire of a lost window").map(|it| (0, it.1, it.2))
         };
         let (window, is_by_cover) = match wire.purpose {
             WirePurpose::AddCover(amount) => return of_cover(amount, 1, "clearing: cover added"),
             WirePurpose::RemoveCover(amount) => {
                 return of_cover(amount, -1, "clearing: cover removed");
             }
-            WirePurpose::PaidIn(_) | WirePurpose::PaidOut(_) => return Err(Malformed.into()),
+            WirePurpose::PaidIn(amount) => return of_lost_window(amount, 1),
+            WirePurpose::PaidOut(amount) => return of_lost_window(amount, -1),
             WirePurpose::Settle(window) => (window, false),
             WirePurpose::SettleByCover(window) => (window, true),
         };
@@ -170,6 +201,7 @@ impl Chain {
             (true, false) => Ok((net, 0, "clearing: settled by cover")),
             (false, true) => Ok((0, 0, "clearing: creditor paid")),
             (false, false) if net < 0 => Ok((0, -net, "clearing: debtor has paid")),
+            (false, false) if wire.is_lost => Ok((0, -net, "clearing: creditor paid")),
             (false, false) => Err(RegistryConflict.into()),
         }
     }
@@ -187,7 +219,9 @@ impl Chain {
         agent.schedule = due.map(|(it, _)| (it, next_closing(it, now))).or(agent.schedule);
         let line = match std::mem::take(&mut agent.is_closing) {
             true => "clearing: window closed by order",
-            false if due.is_some() && !is_empty => "clearing: window closed by the clock",
+            false if due.is_some() && !is_empty && !agent.awaits_wires => {
+                "clearing: window closed by the clock"
+            }
             false => return,
         };
         (agent.windows, agent.payments_closed) = (agent.windows + 1, payments);

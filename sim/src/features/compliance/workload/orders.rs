@@ -12,7 +12,7 @@ use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery, Compliance
 use tributary_routing::route_account;
 use tributary_types::{AccountClass, AccountId, Amount, PaymentKind};
 
-use super::{PLAN_US, in_force, name};
+use super::{in_force, name, plan_us};
 use crate::archive::UPGRADED;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
@@ -41,7 +41,7 @@ impl Workload {
         context: &Context,
     ) -> Vec<ComplianceChange> {
         let mut plan =
-            Prng::new(context.scenario.seed).fork_nth("agency", context.now_us / PLAN_US);
+            Prng::new(context.scenario.seed).fork_nth("agency", context.now_us / plan_us(context));
         let powers = [vec![], vec![BANK], vec![BANK], vec![SHOPS]];
         let powers = [powers[plan.index(powers.len())].clone(), vec![BANK, SHOPS]];
         let wanted = (0..).zip(powers).map(|(number, institutions)| Regulator {
