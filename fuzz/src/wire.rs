@@ -10,6 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tributary_chain::epoch::CertifiedBlock;
 use tributary_chain::merkle::MerklePath;
+use tributary_chain::resolution::AdminAction;
+use tributary_chain::shape::ShapeChange;
 use tributary_chain::signers::KeySignature;
 use tributary_chain::{Batch, Certificate, Header, Message, Operation};
 use tributary_replica::PeerMessage;
@@ -320,11 +322,13 @@ fn queries() -> Vec<Query> {
         Query::Acts(3),
         Query::WholeGovernance(None),
         Query::AllActs(3),
+        Query::Needed(Box::new(AdminAction::ChangeShape(ShapeChange::ResumeMove(1)))),
         Query::Records { before: Some(3), limit: 5 },
         Query::ProveRecord(crate::samples::subject()),
         Query::ProveDocument(id),
         Query::ProveExchange(id),
         Query::RefundedExchange(id),
+        Query::SettlementInterval,
         Query::SlotCounts { from: <_>::default(), before: <_>::default() },
         Query::Clearing(tributary_ledger::clearing::ClearingQuery::Schemes),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),

@@ -95,7 +95,9 @@ pub async fn one(visit: Visit) -> Outcome {
     let times = [("Requested", Some(it.requested)), ("Sent", it.sent), ("Returned", it.returned)];
     facts.extend(times.iter().filter_map(|it| Some((it.0, cell::date_time(it.1?).render()))));
     facts.extend(it.bank_reference.as_ref().map(|text| ("At the bank", html! { bdi { (text) } })));
-    for (label, code) in [("Return refused", it.return_refusal), ("Rebooking refused", it.rebooking_refusal)] {
+    for (label, code) in
+        [("Return refused", it.return_refusal), ("Rebooking refused", it.rebooking_refusal)]
+    {
         facts.extend(code.map(|code| (label, html! { (sentence(code.reason())) })));
     }
     let issuer = visit.client.issuer_of(it.account, it.asset);

@@ -106,7 +106,9 @@ impl Channels {
                 self.topology = topology;
             }
             let named = self.topology.chains();
-            if has_empty_chain || named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id)) {
+            if has_empty_chain
+                || named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id))
+            {
                 match self.added_chains().await {
                     Ok((added, with_slots)) => {
                         // Such a chain can still be given up.

@@ -112,7 +112,8 @@ pub(crate) async fn follow_cancelled(
 ) -> Infallible {
     loop {
         tokio::time::sleep(CANCELLED_INTERVAL).await;
-        let has_doubt = handler.queues.borrow().keys().any(|it| handler.routes.may_be_cancelled(*it));
+        let has_doubt =
+            handler.queues.borrow().keys().any(|it| handler.routes.may_be_cancelled(*it));
         if has_doubt {
             handler.routes.learn_cancelled(&hf_chain).await;
         }

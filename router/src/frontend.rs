@@ -95,7 +95,12 @@ impl FrontEndHandler {
     }
 
     fn chains(&self) -> Vec<Arc<ChainClient>> {
-        self.queues.borrow().values().map(|it| Arc::clone(it.chain())).filter(|it| !self.routes.is_cancelled(it.id())).collect()
+        self.queues
+            .borrow()
+            .values()
+            .map(|it| Arc::clone(it.chain()))
+            .filter(|it| !self.routes.is_cancelled(it.id()))
+            .collect()
     }
 
     fn needed_chains(&self) -> Vec<Arc<ChainClient>> {
@@ -352,6 +357,10 @@ impl Handler for FrontEndHandler {
         self.metrics.replied(kind, begin.elapsed());
         drop(permit);
         Ok(encode(&reply))
+    }
+
+    fn reword_for_third_release(reply: Vec<u8>) -> Vec<u8> {
+        released::router_reply_for_third_release(reply)
     }
 
     fn reword_for_released(reply: Vec<u8>) -> Vec<u8> {

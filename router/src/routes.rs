@@ -81,7 +81,12 @@ impl Routes {
     pub fn new(genesis: Genesis) -> Self {
         let version = genesis.routes.version();
         let in_use = watch::Sender::new(Arc::new(TrustedTable::Genesis(genesis.routes.clone())));
-        Self { genesis, in_use, reported_version: watch::Sender::new(version), cancelled: watch::Sender::default() }
+        Self {
+            genesis,
+            in_use,
+            reported_version: watch::Sender::new(version),
+            cancelled: watch::Sender::default(),
+        }
     }
 
     pub(crate) const fn genesis(&self) -> &Genesis {

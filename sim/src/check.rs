@@ -47,6 +47,7 @@
 //! | bounds | queues, logs and outboxes stay within their limits |
 //! | restart | a process can start from whatever a crash left; it refuses damaged data |
 //! | broken link | while one link is broken, all work goes on and no leader changes |
+//! | purposes | see [`crate::purposes`] |
 //! | liveness | after the faults all is decided and settled, replicas are equal, time advances |
 
 mod accounts;
@@ -134,7 +135,7 @@ pub struct Checks {
     violation: Option<Violation>,
     agreement: agreement::Agreement,
     certificates: certificates::Certificates,
-    validators: validators::ValidatorChecks,
+    pub(crate) validators: validators::ValidatorChecks,
     once: once::Once,
     accounts: accounts::AccountChecks,
     added_legs: compliance::check::AddedLegs,
@@ -290,6 +291,7 @@ impl Checks {
             self.validators.executed(header, &body, &block.outcomes, &authority, &mut self.tally);
         self.report(validators.map_err(Violation::at("validators", header)));
         self.check_clearing(header, &body, &block.outcomes, now);
+        self.check_embargo(header, &body, &block.outcomes);
         self.check("model", predicted);
         self.concluded.executed(header, &body, &block.outcomes);
         self.auditor.executed(block);

@@ -254,10 +254,7 @@ impl Client {
                 call.undecided.handle_failure(&[0], &RoundFailure::Unknown("no answer".to_owned()));
             }
         }
-        // A chain with older rules refuses a whole batch for one cancellation.
-        let cancels = |it: &OrderNumber| context.orders.get(*it).is_some_and(Order::is_cancellation);
-        let (cancellations, others): (Vec<_>, Vec<_>) = orders.into_iter().partition(cancels);
-        for orders in [others, cancellations].into_iter().filter(|it| !it.is_empty()) {
+        if !orders.is_empty() {
             self.submit(orders, context);
         }
     }

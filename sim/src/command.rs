@@ -122,7 +122,7 @@ struct Flags {
     #[arg(long)]
     exchanges: bool,
     /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
-    #[arg(long, conflicts_with_all = ["growth", "sealing", "charter"])]
+    #[arg(long)]
     restores: bool,
 }
 

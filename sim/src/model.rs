@@ -21,9 +21,11 @@ pub mod chain;
 pub mod channel;
 pub mod choices;
 pub mod compare;
+pub(crate) mod consortium;
 mod current_rules;
 pub(crate) mod difference;
 mod engine;
+mod epochs;
 pub(crate) mod growth;
 pub mod holder;
 pub mod ids;
@@ -147,6 +149,9 @@ impl Model {
         let here = (chain.id, height);
         expect(here, "the height", &chain.block.height, &height)?;
         expect(here, "the block time", &chain.block.time, &time)?;
+        if chain.awaits_epoch() {
+            return chain.wait_for_epoch(body, choices);
+        }
         let mut deliveries = Vec::new();
         for delivery in &body.deliveries {
             let source = self.chains.get(&delivery.header.chain);
@@ -162,8 +167,10 @@ impl Model {
         chain.end_block(choices)?;
         chain.number_notices();
         body.step.iter().for_each(|step| chain.take_step(step));
+        chain.check_consortium_told()?;
         chain.apply_new_rules();
         chain.apply_updates();
+        chain.find_weakening();
         let block = &chain.block;
         Ok(Prediction { receipts: block.receipts.clone(), late: block.late.clone(), deliveries })
     }

@@ -409,7 +409,7 @@ impl Node {
             hosted.replica.handle_tick(Now { wall: context.told_time(hosted, now.wall), ..now });
             hosted.answer_aligned_reads(context);
             // A lean run takes the effects of the tick and of the input together.
-            if !context.scenario.is_lean() {
+            if !context.scenario.is_sparse() {
                 self.carry_out_effects(chain, context);
             }
         }

@@ -46,6 +46,8 @@ const SEALING_ORDER_MS_MAX: u64 = 70;
 const GROWTH_WINDOW_S_MAX: u64 = 20;
 /// Ticks are most of the work in a calm run, so they are as rare as in production.
 const CALM_TICK_MS: u64 = 50;
+/// A backup comes this much later, and may wait this long, if it is to have moves, pages or a charter.
+const LATE_BACKUP_MS: u64 = 8_000;
 /// The beginnings of 16 January and of 1 February 2027.
 const MIDNIGHTS: [TimeMs; 2] = [TimeMs::new(1_800_057_600_000), TimeMs::new(1_801_440_000_000)];
 /// The last version of the rules without terms.
@@ -98,8 +100,7 @@ pub struct Scenario {
     pub exchanges: bool,
     /// The true time at which the run begins.
     pub start: TimeMs,
-    /// When a backup is taken from which all nodes are restored, if they are. Not with `growth` or
-    /// `sealing`.
+    /// When a backup is taken from which all nodes are restored, if they are.
     pub backup_at_ms: Option<u64>,
     pub limits: Limits,
     pub tick_ms: u64,
@@ -154,7 +155,7 @@ pub struct Overrides {
     pub last_rules: Option<u64>,
     pub growth: Option<bool>,
     pub sealing: Option<bool>,
-    /// Adopt a charter. It implies upgrades, and excludes a restore.
+    /// Adopt a charter. It implies upgrades.
     pub charter: bool,
     /// Give assets an agent or one issuer. It implies upgrades.
     pub clearing: bool,
@@ -162,7 +163,7 @@ pub struct Overrides {
     pub policies: bool,
     /// Pay through dealers. It implies upgrades.
     pub exchanges: bool,
-    /// Restore the cluster from a backup. It excludes growth and sealing.
+    /// Restore the cluster from a backup. Then growth and sealing are off unless given.
     pub restores: bool,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
     pub wide: bool,
@@ -259,8 +260,7 @@ impl Scenario {
             }),
         };
         let scenario = if given.lean { scenario.into_lean(given) } else { scenario };
-        let restores = given.restores && !growth && !sealing && !given.charter;
-        let scenario = if restores { scenario.with_restore() } else { scenario };
+        let scenario = if given.restores { scenario.with_restore() } else { scenario };
         scenario.with_engine(given).near_midnight().with_early_dealers().with_first_rules(given)
     }
 
@@ -276,10 +276,16 @@ impl Scenario {
 
     /// The backup is early, because two branches of the run repeat all that comes before it.
     fn with_restore(self) -> Self {
-        let at_ms = self.quiet_ms + Prng::new(self.seed).fork("backup").between(2_000, 7_000);
-        let faulty_ms = self.faulty_ms.max(at_ms) + RESTORE_MS;
-        // The schemes must begin before the backup.
-        let rules = if self.clearing { RULES_OF_THIRD_RELEASE } else { self.parameters.rules };
+        let late_ms = if self.growth || self.sealing || self.charter { LATE_BACKUP_MS } else { 0 };
+        let at_ms =
+            self.quiet_ms + late_ms + Prng::new(self.seed).fork("backup").between(2_000, 7_000);
+        let faulty_ms = self.faulty_ms.max(at_ms + late_ms) + RESTORE_MS;
+        // These features must begin before the backup.
+        let rules = if self.clearing || late_ms > 0 {
+            RULES_OF_THIRD_RELEASE
+        } else {
+            self.parameters.rules
+        };
         let parameters = Parameters { rules, ..self.parameters };
         Self { backup_at_ms: Some(at_ms), faulty_ms, parameters, ..self }
     }

@@ -151,6 +151,7 @@ impl World {
         let hosted = honest.flat_map(|node| node.hosted.values());
         self.context.checks.finish(hosted.map(|hosted| hosted.replica.ledger()));
         self.verdict()?;
+        self.context.check_purposes()?;
         if self.context.scenario.has_bft() { self.run_idle() } else { Ok(()) }
     }
 
@@ -223,7 +224,7 @@ impl World {
     }
 
     /// Makes the machines that the operator has put into the topology.
-    fn add_new_nodes(&mut self) {
+    pub(crate) fn add_new_nodes(&mut self) {
         for number in (0..self.context.cluster.node_count()).skip(self.nodes.len()) {
             self.nodes.push(Node::new(number, &self.context));
         }
@@ -349,6 +350,7 @@ impl World {
         }
         self.upgrade_due_programs();
         self.offer_epochs();
+        self.context.check_backup_if_due();
         let now = self.context.true_time();
         self.context.checks.inspect_waiting_work(self.context.now_us, now);
         self.context.release_overdue_strikes();

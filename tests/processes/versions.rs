@@ -37,4 +37,4 @@ mod stored;
 mod stored_second;
 mod stored_third;
 
-pub use release::{FIRST, Programs, SECOND};
+pub use release::{FIRST, Programs, SECOND, THIRD};

@@ -74,7 +74,9 @@ pub enum StatusCommand {
         /// Its name or id.
         name: Name,
     },
-    /// Close it permanently. A customer's account must be empty; a merchant can still withdraw.
+    /// Close it. A customer's account must be empty; a merchant can still withdraw.
+    ///
+    /// You cannot undo it. Only a returned withdrawal reopens a customer's account, as frozen.
     Close {
         /// Its name or id.
         name: Name,
@@ -145,7 +147,10 @@ pub async fn accounts(
     rows.push(cells![label, status, client.money(balance, asset), currency, id.to_string()]);
     blocked.add_to(&mut document);
     print(format, &rows, &document)?;
-    if reopens { check_reopened(client, blocked, asset) } else { Ok(()) }
+    if reopens {
+        tell_of_orders(client, blocked, asset);
+    }
+    Ok(())
 }
 
 pub async fn merchants(
@@ -208,17 +213,18 @@ pub async fn merchants(
     ]);
     blocked.add_to(&mut document);
     print(format, &rows, &document)?;
-    if reopens { check_reopened(client, blocked, asset) } else { Ok(()) }
-}
-
-fn check_reopened(client: &Client, Blocked(orders): Blocked, asset: AssetId) -> Result<()> {
-    if orders.is_blocked {
-        bail!("the freeze has ended, but a regulator's order blocks the account until it is lifted");
-    }
-    if !orders.amount.is_zero() {
-        tell(&format!("A regulator's order still blocks {}.", client.money(orders.amount, asset)));
+    if reopens {
+        tell_of_orders(client, blocked, asset);
     }
     Ok(())
+}
+
+fn tell_of_orders(client: &Client, Blocked(orders): Blocked, asset: AssetId) {
+    if orders.is_blocked {
+        tell("A regulator's order still blocks the account, until it is lifted.");
+    } else if !orders.amount.is_zero() {
+        tell(&format!("A regulator's order still blocks {}.", client.money(orders.amount, asset)));
+    }
 }
 
 /// A table names a regulator's block. Programs get only the three statuses.

@@ -7,8 +7,8 @@ use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
-    AdminAction, AskError, Client, OperationError, RULES_MAX, RulesChanged, RulesError, SetRules, TermLimits,
-    UnreadyReplica,
+    AdminAction, AskError, Client, OperationError, RULES_MAX, RulesChanged, RulesError, SetRules,
+    TermLimits, UnreadyReplica,
 };
 use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_service::Topology;
@@ -18,7 +18,7 @@ use crate::cluster::layout::Layout;
 use crate::exit::{OutcomeUnknown, tell};
 use crate::features::charter::consent::{is_unauthorized, pass_alone};
 use crate::output::{Extended, Format, Rows, cells, print};
-use crate::times::{parse_key_period, parse_period, period_text};
+use crate::times::{parse_key_period, parse_period, parse_settlement_interval, period_text};
 
 /// How long an upgrade waits for replicas that do not answer.
 const REPLICAS_WAIT: Duration = Duration::from_secs(10);
@@ -36,6 +36,7 @@ const COLUMNS: &[&str] = &[
     "refunded",
     "refunded_max",
     "refund_period",
+    "settlement_interval",
 ];
 const TOO_OLD: &str = "a router or node is too old for this: upgrade the programs first";
 
@@ -54,7 +55,7 @@ pub enum RulesCommand {
         #[arg(long, value_name = "CHAIN")]
         skip_chain: Vec<u16>,
     },
-    /// Change the limits on every chain. Counts are per institution and chain.
+    /// Change the limits or the settlement interval on every chain. Counts are per institution and chain.
     Set(LimitArguments),
 }
 
@@ -79,6 +80,9 @@ pub struct LimitArguments {
     /// How long a payment can be refunded. Payments that were once too old stay so.
     #[arg(long, value_name = "PERIOD", value_parser = parse_period)]
     refund_period: Option<Duration>,
+    /// How often chains settle, from 1ms to 30s. It needs protocol version 9.
+    #[arg(long, value_name = "DURATION", value_parser = parse_settlement_interval)]
+    settlement_interval: Option<u64>,
 }
 
 pub async fn run(
@@ -88,7 +92,9 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let skipped: Vec<_> = match &command {
-        RulesCommand::Upgrade { skip_chain, .. } => skip_chain.iter().copied().map(ChainId::new).collect(),
+        RulesCommand::Upgrade { skip_chain, .. } => {
+            skip_chain.iter().copied().map(ChainId::new).collect()
+        }
         _ => Vec::new(),
     };
     let given = match command {
@@ -119,7 +125,10 @@ pub async fn run(
             changed = client.admin().order_rules(&rest).await;
         }
     }
-    let changed = changed.map_err(|error| explain(error, root))?;
+    let mut changed = changed.map_err(|error| explain(error, root))?;
+    if let Some(interval_ms) = given.as_ref().and_then(|it| it.settlement_interval) {
+        changed.extend(set_interval(client, root, interval_ms).await?);
+    }
     for RulesChanged { id, outcome, .. } in &changed {
         let height = outcome.receipt.first().unwrap_or(outcome.position).height();
         tell(&format!("Chain {} changed after block {height}, by operation {id}.", outcome.chain));
@@ -207,6 +216,21 @@ pub fn explain(error: RulesError, root: &Path) -> anyhow::Error {
     }
 }
 
+async fn set_interval(client: &Client, root: &Path, interval_ms: u64) -> Result<Vec<RulesChanged>> {
+    let plan = async || {
+        client.admin().orders_for_settlement(interval_ms).await.map_err(|it| explain(it, root))
+    };
+    let mut changed = client.admin().order_settlement(&plan().await?).await;
+    if matches!(&changed, Err(RulesError::Operation(_, error)) if is_unauthorized(error)) {
+        let rest = plan().await?;
+        let actions = rest.iter().copied().map(AdminAction::SetSettlement).collect();
+        if pass_alone(client, root, actions).await? {
+            changed = client.admin().order_settlement(&rest).await;
+        }
+    }
+    changed.map_err(|error| explain(error, root))
+}
+
 async fn show(
     client: &Client,
     root: &Path,
@@ -218,6 +242,7 @@ async fn show(
     let all = client.admin().rules_where(|it| !skipped.contains(&it)).await;
     for found in all.map_err(|error| explain(error.into(), root))? {
         let (rules, limits) = (found.value, found.value.limits);
+        let interval_ms = client.admin().settlement_interval_ms(found.chain).await?;
         rows.push(cells![
             found.chain.to_string(),
             rules.version.to_string(),
@@ -231,9 +256,12 @@ async fn show(
             rules.refunded.to_string(),
             limits.map(|it| it.refunded_max.to_string()),
             limits.map(|it| period_text(it.refund_period_ms)),
+            period_text(interval_ms),
         ]);
         let operation = changed.iter().find(|it| it.outcome.chain == found.chain).map(|it| it.id);
-        let more = json!({ "chain": found.chain, "operation": operation });
+        let more = json!({
+            "chain": found.chain, "operation": operation, "settlement_interval_ms": interval_ms,
+        });
         documents.push(Extended { first: rules, more });
     }
     print(format, &rows, &documents)

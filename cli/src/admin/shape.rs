@@ -131,7 +131,9 @@ async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Form
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
         ChainCommand::Balance(it) => return balance::run(client, root, &it, format).await,
         ChainCommand::Engine(it) => return engine::run(client, root, &it, format).await,
-        ChainCommand::Cancel { chain, lost } => return add::cancel(client, root, chain, lost).await,
+        ChainCommand::Cancel { chain, lost } => {
+            return add::cancel(client, root, chain, lost).await;
+        }
         ChainCommand::Slots => return moves::show_slots(client, format).await,
         ChainCommand::Birth { file } => {
             let written = std::fs::write(&file, add::birth(client).await?);

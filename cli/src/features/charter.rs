@@ -5,6 +5,7 @@ pub mod anchor;
 pub mod consent;
 pub mod in_use;
 pub mod proposals;
+mod returned;
 mod show;
 mod trust;
 pub mod voting;
@@ -80,6 +81,9 @@ pub enum CharterCommand {
         /// Each payout is added to this CSV file before it is sent, and again with its outcome.
         #[arg(long, value_name = "FILE")]
         pay_out: Option<PathBuf>,
+        /// Pay nothing out, but credit this payout of the file back, because the bank has returned it.
+        #[arg(long, value_name = "PAYMENT", requires = "pay_out")]
+        returned: Option<tributary_client::PaymentId>,
     },
     #[command(flatten)]
     Change(ChangeCommand),
@@ -169,7 +173,10 @@ pub async fn run(
     match command {
         CharterCommand::Anchor { .. } => anchor::show(client, root, format).await,
         CharterCommand::Show => show::charter(client, format).await,
-        CharterCommand::WindDown { name, pay_out } => {
+        CharterCommand::WindDown { name, pay_out: Some(journal), returned: Some(id) } => {
+            returned::run(client, name, &journal, id).await
+        }
+        CharterCommand::WindDown { name, pay_out, .. } => {
             wind_down::run(client, name, pay_out.as_deref(), format).await
         }
         CharterCommand::Log => show::log(client, format).await,

@@ -13,17 +13,18 @@ use tributary_types::{
 
 use crate::features::charter::CharterChange;
 use crate::features::charter::resolution::Ballot;
-use crate::features::clearing::{AgentOrder, ClearingChange};
+use crate::features::clearing::{AgentOrder, AgentStep, ClearingChange};
 use crate::features::compliance::ComplianceChange;
 use crate::features::compliance::policy::profile::ProfileChange;
 use crate::features::compliance::regulator::SignedOrder;
 use crate::features::records::{AddDocument, AnswerDocument};
 use crate::placement::PlaceAccount;
-use crate::set_rules::SetRules;
+use crate::set_rules::{SetRules, SetSettlement};
 use crate::shape::ShapeChange;
 use crate::signers::{SignersChange, SignersOrder};
 use crate::succession::{ChangeValidators, ValidatorOrder};
 use crate::topology::TopologyChange;
+use crate::trust::PeerName;
 
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
 pub const INSTITUTION_KEYS_MAX: usize = 64;
@@ -113,6 +114,11 @@ pub enum Action {
     Enforce(Box<SignedOrder>),
     /// HF chain: adds, changes or removes processes of the cluster.
     ChangeTopology(Box<TopologyChange>),
+    /// Any chain: changes its settlement interval.
+    SetSettlement(SetSettlement),
+    /// HF chain: a member states which node has each validator's key. A removal with that member as
+    /// the successor is checked against this.
+    StateNodes(Vec<(PublicKey, PeerName)>),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -136,6 +142,8 @@ canonical_enum!(Action, "action", {
     19 => ChangeProfile(Box<ProfileChange>),
     20 => Enforce(Box<SignedOrder>),
     21 => ChangeTopology(Box<TopologyChange>),
+    22 => SetSettlement(SetSettlement),
+    23 => StateNodes(Vec<(PublicKey, PeerName)>),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -204,6 +212,7 @@ impl Action {
             Self::Register(Asset(_) | Institution(_) | AddKey(_)) => (1, Cluster, AllowsPayments),
             Self::Register(RevokeKey(_)) => (1, Cluster, Other),
             Self::SetRules(set) => (6, Chain(set.chain), Other),
+            Self::SetSettlement(set) => (9, Chain(set.chain), Other),
             Self::ChangeShape(
                 ShapeChange::AddChain(_)
                 | ShapeChange::CancelChain(_)
@@ -218,8 +227,15 @@ impl Action {
                 ValidatorOrder::Change(_) | ValidatorOrder::Abort(_) => (7, Chain(*chain), Other),
                 ValidatorOrder::Engine(_) => (8, Chain(*chain), Other),
             },
+            Self::StateNodes(_) => (9, Record, Other),
+            Self::ChangeCharter(change) if matches!(**change, CharterChange::WaiveLimits(_)) => {
+                (9, Cluster, AllowsPayments)
+            }
             Self::ChangeCharter(_) | Self::ChangeClearing(_) => (8, Cluster, AllowsPayments),
             Self::ChangeTopology(_) => (8, Cluster, Other),
+            Self::Clear(order) if matches!(order.step, AgentStep::CloseLost(_)) => {
+                (9, Target::Scheme, Other)
+            }
             Self::Clear(_) => (8, Target::Scheme, Other),
             Self::ChangeCompliance(change) => match change.owner() {
                 Some(owner) => (8, Target::OwnPolicy(owner), AllowsPayments),
@@ -252,7 +268,8 @@ impl Action {
     /// The version of the rules that a program must know to decode it in a block.
     #[must_use]
     pub fn rules_to_decode(&self) -> u64 {
-        let own = if let Self::SetRules(set) = self { set.version } else { self.info().first_rules };
+        let own =
+            if let Self::SetRules(set) = self { set.version } else { self.info().first_rules };
         self.proposed().map(|it| it.rules_to_decode()).fold(own, u64::max)
     }
 

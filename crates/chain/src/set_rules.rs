@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tributary_types::{ChainId, Decode, DecodeError, Encode, Reader, canonical};
 
 /// The versions of the rules that a running chain can switch to.
-pub const SETTABLE_VERSIONS: RangeInclusive<u64> = 6..=8;
+pub const SETTABLE_VERSIONS: RangeInclusive<u64> = 6..=9;
 
 /// The settlement intervals that can be set. The longest is half of a client's default deadline.
 pub const SETTLEMENT_INTERVALS_MS: RangeInclusive<u64> = 1..=30_000;

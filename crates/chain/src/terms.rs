@@ -11,8 +11,8 @@ mod summary;
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, Domain, Hash, InstitutionId, Link, PaymentId, PaymentRecord, Receipt,
-    TimeMs, canonical,
+    AccountId, Amount, Domain, Hash, InstitutionId, Link, PaymentId, PaymentKind, PaymentRecord,
+    Receipt, TimeMs, canonical,
 };
 
 pub use self::content::contents;
@@ -216,6 +216,14 @@ impl Purpose {
         if let Self::Exchange(exchange) = self { Some(exchange) } else { None }
     }
 
+    /// The `redeem` that it names. A payment of kind `issue` returns that, and a `redeem` books it again.
+    #[must_use]
+    pub fn corrected(&self) -> Option<&ProvedPayment> {
+        let Self::Refund(refund) = self else { return None };
+        (refund.original.record.parse().ok()?.kind == PaymentKind::Redeem)
+            .then_some(&refund.original)
+    }
+
     /// The payment that it gives back. Of an exchange, that is the last leg.
     #[must_use]
     pub fn refunded(&self) -> Option<&ProvedPayment> {
@@ -336,7 +344,9 @@ impl Terms {
         match &self.purpose {
             Purpose::Plain | Purpose::Hold { .. } | Purpose::Void(_) => None,
             Purpose::Refund(refund) => {
-                PaymentId::from_bytes(*refund.original.record.id_bytes()).ok().map(Link::RefundOf)
+                let named = PaymentId::from_bytes(*refund.original.record.id_bytes()).ok()?;
+                let is_correction = self.purpose.corrected().is_some();
+                Some(if is_correction { Link::CorrectionOf(named) } else { Link::RefundOf(named) })
             }
             Purpose::Capture(hold) => Some(Link::CaptureOf(*hold)),
             Purpose::SplitCapture(capture) => Some(Link::CaptureOf(capture.hold)),

@@ -180,7 +180,8 @@ pub use errors::{
     ResolveError,
 };
 pub use features::clearing::{
-    Clearing, ClosedWindow, OpeningError, Positions, Uncounted, UncountedSum, WindowError,
+    BankTotals, Clearing, ClosedWindow, OpeningError, Positions, Uncounted, UncountedSum,
+    WindowError,
 };
 pub use features::exchange::exchanges::{BrokenPath, RefundableExchange};
 pub use features::records::RecordPage;
@@ -247,7 +248,9 @@ pub use tributary_chain::record::{
     RecordEntry, RecordEntryKind, RecordSubject, RecordedDocument,
 };
 pub use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
-pub use tributary_chain::set_rules::{SETTLEMENT_INTERVALS_MS, SetRules, SetSettlement, TermLimits};
+pub use tributary_chain::set_rules::{
+    SETTLEMENT_INTERVALS_MS, SetRules, SetSettlement, TermLimits,
+};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
 pub use tributary_chain::signers::{
     JointSignature, KeyReset, KeySignature, SIGNERS_MAX, Signers, SignersChange, SignersOrder,

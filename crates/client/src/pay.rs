@@ -7,6 +7,7 @@ pub(crate) mod send;
 pub(crate) mod status;
 pub(crate) mod submit;
 
+mod cancel;
 mod own_checks;
 mod request_status;
 
@@ -21,8 +22,8 @@ pub(crate) mod splits;
 
 pub(crate) mod attempts;
 pub(crate) mod batches;
+mod corrections;
 pub(crate) mod lookup;
 pub(crate) mod reasons;
-mod corrections;
 mod rest;
 mod voids;

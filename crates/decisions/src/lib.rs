@@ -56,6 +56,7 @@ pub mod relay {
 /// The SDK exports most of it.
 #[warn(missing_docs)]
 pub mod sdk {
+    pub mod cancel;
     pub mod headroom;
     pub mod undecided;
 

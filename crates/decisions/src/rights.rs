@@ -225,6 +225,7 @@ impl Reader {
             | AnswerValue::Rules(_)
             | AnswerValue::SettlementInterval(_)
             | AnswerValue::Inventory(_)
+            | AnswerValue::Needed(_)
             | AnswerValue::Holds(_)
             | AnswerValue::Key(_)
             | AnswerValue::Keys(_)
@@ -245,7 +246,9 @@ impl Reader {
             Self::Merchant(own) => own.institution() == submitter,
             _ => self.covers_institution(Some(submitter)),
         };
-        needs_no_right(code) && !is_own && submitter != payment.debit.institution()
+        // Anybody can cancel a record as a capture or exchange of its own, since those terms are unchecked.
+        let is_unchecked = needs_no_right(code) || code == OutcomeCode::RegistryConflict;
+        is_unchecked && !is_own && submitter != payment.debit.institution()
     }
 
     /// Returns whether this reader may see the outcome at all.
@@ -395,6 +398,8 @@ mod tests {
             (OutcomeCode::KindMismatch, debit.institution(), "y-y--y"),
             (OutcomeCode::KindMismatch, InstitutionId::MAX, "-y---y"),
             (OutcomeCode::UnknownAsset, InstitutionId::MAX, "-y---y"),
+            (OutcomeCode::RegistryConflict, debit.institution(), "y-y--y"),
+            (OutcomeCode::RegistryConflict, InstitutionId::MAX, "-y---y"),
             (OutcomeCode::DebitAccountFrozen, InstitutionId::MAX, "yyy--y"),
         ] {
             let (receipt, position) = (Receipt::refused(code, Amount::ZERO), Position::NONE);

@@ -341,6 +341,10 @@ impl Handler for Server {
         Ok(tributary_wire::encode(&reply))
     }
 
+    fn reword_for_third_release(reply: Vec<u8>) -> Vec<u8> {
+        released::node_reply_for_third_release(reply)
+    }
+
     fn reword_for_released(reply: Vec<u8>) -> Vec<u8> {
         released::node_reply(reply)
     }

@@ -129,9 +129,9 @@ impl Ledger {
             waiting_refunds: user
                 .filter(|_| rules.parameters.waiting_refunds_max > 0)
                 .map(|user| self.longest_queue(user)),
-            legs_in_transit: user
-                .filter(|_| rules.version.has_exchanges)
-                .map(|user| Fill::of(user.outcomes_in_transit(&self.core), IN_TRANSIT_WITH_EXCHANGES_MAX)),
+            legs_in_transit: user.filter(|_| rules.version.has_exchanges).map(|user| {
+                Fill::of(user.outcomes_in_transit(&self.core), IN_TRANSIT_WITH_EXCHANGES_MAX)
+            }),
             transfers: transfers.collect(),
             messages: messages.collect(),
         }

@@ -152,6 +152,7 @@ impl Ledger {
         {
             let epochs = Epochs { begun: start.epochs.clone(), awaited: None };
             *self.core.epochs.change() = EpochState { epochs, since: height };
+            self.core.pause_clearing();
             self.core.joining_chains().into_iter().for_each(|it| self.core.send_epochs(it));
             self.renew_instance(body_hash);
         } else if let Some(step) = &body.step {

@@ -97,8 +97,9 @@ impl Ledger {
         self.core.expire_former_owners(time);
         let deliveries =
             body.deliveries.iter().map(|it| self.deliver(&mut block, it, verifier)).collect();
-        if let ChainState::Hf(hf) = &self.chain_state {
+        if let ChainState::Hf(hf) = &mut self.chain_state {
             hf.announce_postponed(&mut self.core);
+            hf.serve_claims(&mut self.core, time);
         }
         let signature_results = self.verify(body, verifier, verify_batches);
         for ((batch, prepared), results) in body.batches.iter().zip(batches).zip(&signature_results)
@@ -118,6 +119,7 @@ impl Ledger {
             validator_set = self.validator_set().hash();
         }
         self.core.announce_validators();
+        self.core.tell_consortium();
         let has_counted = self.core.rules.version.has_clearing;
         self.core.change_rules(&block);
         self.core.apply_updates(&mut block);
@@ -191,23 +193,28 @@ impl Ledger {
         let (core, source) = (&mut self.core, header.chain);
         match (message, &mut self.chain_state) {
             (Message::ValidatorSet(next), _) => core.channels.rotate(source, next.clone()),
-            (Message::Shape(bytes), chain_state) => match (core.decode_shape(bytes)?, chain_state) {
-                (ShapeMessage::NewValidators(number), _) => {
-                    core.take_greeting(source, number);
-                    Ok(())
+            (Message::Shape(bytes), chain_state) => {
+                match (core.decode_shape(bytes)?, chain_state) {
+                    (ShapeMessage::NewValidators(number), _) => {
+                        core.take_greeting(source, number);
+                        Ok(())
+                    }
+                    (ShapeMessage::Epochs(begun), _) => core.learn_epochs(header, begun),
+                    (ShapeMessage::Consortium(notice), _) => core.learn_consortium(source, notice),
+                    (ShapeMessage::CharterTaken(_), ChainState::Hf(_)) => {
+                        core.confirm_chain(header)
+                    }
+                    (message, ChainState::User(user)) => {
+                        user.receive_shape(core, block, source, message)
+                    }
+                    (ShapeMessage::Positions(report), ChainState::Hf(hf)) => {
+                        hf.clearing.receive_report(core, source, report, block.time)
+                    }
+                    (report, ChainState::Hf(_)) => core.receive_report(source, &report, block.time),
                 }
-                (ShapeMessage::Epochs(begun), _) => core.learn_epochs(header, begun),
-                (ShapeMessage::CharterTaken(_), ChainState::Hf(_)) => core.confirm_chain(header),
-                (message, ChainState::User(user)) => {
-                    user.receive_shape(core, block, source, message)
-                }
-                (ShapeMessage::Positions(report), ChainState::Hf(hf)) => {
-                    hf.clearing.receive_report(core, source, report, block.time)
-                }
-                (report, ChainState::Hf(_)) => core.receive_report(source, &report, block.time),
-            },
+            }
             (_, ChainState::User(user)) => user.receive(core, block, source, message),
-            (_, ChainState::Hf(hf)) => hf.receive(core, source, message),
+            (_, ChainState::Hf(hf)) => hf.receive(core, source, message, block.time),
         }
     }
 
@@ -295,7 +302,7 @@ impl Ledger {
                         match &terms {
                             None => self.run_payment(block, &context, *content),
                             Some(terms) => self
-                                .run_payment_with_terms(block, &context, terms)
+                                .run_payment_with_terms(block, &context, terms, content)
                                 .unwrap_or_else(Receipt::from),
                         }
                     }

@@ -74,6 +74,12 @@ impl Floats {
 }
 
 impl Ledger {
+    /// When a recall or a kept grant ends at the latest. It is a part of [`Ledger::next_due`].
+    #[must_use]
+    pub fn floats_due(&self) -> Option<TimeMs> {
+        self.core.floats_due(self.header.time)
+    }
+
     /// The block time between two settlements, and between two reports for clearing.
     #[must_use]
     pub fn settlement_interval_ms(&self) -> u64 {

@@ -119,7 +119,7 @@ impl Core {
                 && self.channels.can_send_request(*peer)
                 && !self.is_given_up(*peer)
                 && self.governance.get().hears(*peer)
-                && self.is_known_to_run(*peer)
+                && self.needs_greeting(*peer)
         });
         for peer in due.collect::<Vec<_>>() {
             self.channels.send(peer, ShapeMessage::NewValidators(GREETING + version).into());
@@ -136,17 +136,14 @@ impl Core {
     fn has_notices(&self) -> bool {
         self.governance.get().charter.is_some()
             || self.tallies.reporting.get().has_schemes()
-            || !self.compliance.in_force.get().is_absent()
+            || self.compliance.in_force.get().has_begun
     }
 
-    /// A cancelled chain would never acknowledge, and only the HF chain knows which those are.
-    fn is_known_to_run(&self, peer: ChainId) -> bool {
+    /// User chains greet each other only for a move: a cancelled or lost one would never acknowledge.
+    fn needs_greeting(&self, peer: ChainId) -> bool {
         if self.rules.kind == ChainKind::Hf {
             return self.is_active(peer);
         }
-        self.shape.status(peer).is_none()
-            || self.peer_rules(peer) > 0
-            || self.is_in_step_with(peer)
-            || self.rules.routes.user_ranges().iter().any(|it| it.chain == peer)
+        peer == self.rules.hf_chain || self.peer_rules(peer) > 0 || self.is_in_step_with(peer)
     }
 }

@@ -177,13 +177,20 @@ impl Ledger {
             ChainState::User(user) => {
                 (user.settlement_due(&self.core), self.core.next_report().map(|(due, _)| due))
             }
-            ChainState::Hf(hf) => (None, hf.clearing.next_due()),
+            ChainState::Hf(hf) => (None, hf.clearing.next_due(&self.core)),
         };
         let hold = self.core.terms.holds.table.first().map(|hold| hold.until);
-        [settlement, clearing, hold, self.core.shape_due(), self.state_root_due()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            settlement,
+            clearing,
+            hold,
+            self.floats_due(),
+            self.core.shape_due(),
+            self.state_root_due(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Checks a delivery as execution does, and tells whether it brings anything new.

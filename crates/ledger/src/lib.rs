@@ -25,6 +25,7 @@ mod notices;
 pub mod thaw;
 
 mod execute;
+mod floats;
 mod hf;
 mod user;
 

@@ -33,6 +33,19 @@ const _: () =
 pub const OUTBOX_REQUESTS_MAX: usize = OUTBOX_MESSAGES_MAX - UNANSWERED_MAX;
 const _: () = assert!(OUTBOX_REQUESTS_MAX + UNANSWERED_MAX <= OUTBOX_MESSAGES_MAX);
 
+/// Longest wait of a claim for a merchant's money on other chains.
+pub const RECALL_MS: u64 = 10_000;
+/// Most merchants whose floats are recalled at once. Further claims are answered without a recall.
+pub const RECALLS_MAX: usize = 1_024;
+/// The settlement interval of a chain that has recalled money, unless its own is shorter.
+pub const URGENT_INTERVAL_MS: u64 = 200;
+/// How long a proxy keeps the money that it has claimed for an exchange.
+pub const GRANT_KEPT_MS: u64 = 2_000;
+/// Most proxies of one chain with such money or claims.
+pub const EXCHANGE_GRANTS_MAX: usize = 4_096;
+/// Most proxies of one chain that wait to request their floats again.
+pub const REFILLS_MAX: usize = 4_096;
+
 /// Largest amount of one payment. Issuing money is free for the issuer. Without this limit, one
 /// payment could fill the totals of another institution's account for ever.
 pub const PAYMENT_AMOUNT_MAX: u128 = 1 << 80;
@@ -96,6 +109,8 @@ pub const PARTIES_OF_ALL_RECORDS_MAX: usize = 1 << 25;
 
 /// Most institutions of a cluster in which an asset has an agent or one issuer.
 pub const CLEARING_MEMBERS_MAX: usize = 1_024;
+/// Most validators whose nodes one member states.
+pub const STATED_NODES_MAX: usize = 1_024;
 /// Once an institution has paid others so much of one asset on one chain, it can pay them no more.
 pub const PAID_TO_OTHERS_MAX: i128 = 1 << 100;
 /// Largest total in a chain's report. The sums over all chains then fit 127 bits.
@@ -106,6 +121,8 @@ pub const JOURNAL_ENTRIES_OF_ASSET_MAX: u64 = 1 << 23;
 pub const JOURNAL_ENTRIES_MAX: u64 = 1 << 25;
 /// Further room of each asset that only wires and releases can take.
 pub const JOURNAL_RESERVE: u64 = 1 << 20;
+/// Most lost windows that one order closes. A mistyped number must not fill the journal.
+pub const LOST_WINDOWS_MAX: u64 = 256;
 
 /// Most unfinished orders to move slots.
 pub const MOVES_MAX: usize = 64;

@@ -1,17 +1,17 @@
 //! The control messages between chains, such as those that add a chain or move slots.
 
 use tributary_chain::Message;
-use tributary_chain::epoch::Epoch;
+use tributary_chain::epoch::{Epoch, ShortId};
 use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
 use tributary_chain::shape::ShapeBytes;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{
-    AccountId, ChainId, PaymentId, PaymentRecord, Slot, TimeMs, canonical, canonical_enum,
+    AccountId, AssetId, ChainId, PaymentId, PaymentRecord, Slot, TimeMs, canonical, canonical_enum,
 };
 
-use crate::features::charter::CharterNotice;
+use crate::features::charter::{CharterNotice, ConsortiumNotice};
 use crate::features::clearing::{PositionReport, SchemeNotice, ShareOrders};
 use crate::features::compliance::{ComplianceNotice, ExecutedOrder, ProfileRow};
 use crate::refusal::RuleBroken;
@@ -37,6 +37,10 @@ pub(crate) enum ShapeMessage {
     Shares(ShareOrders),
     /// From the first release, regulator, quota or dealer on.
     Compliance(ComplianceNotice),
+    /// All lost chains, and the number of active ones.
+    GivenUp((Vec<ChainId>, u64)),
+    /// After a restore: its epoch, and the assets in which members cannot pay each other.
+    Paused((ShortId, Vec<AssetId>)),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -50,6 +54,9 @@ pub(crate) enum ShapeMessage {
 
     /// To the HF chain, with the version of the first charter: no validator changes without the members.
     CharterTaken(u64),
+
+    /// From or to the HF chain, under a charter.
+    Consortium(ConsortiumNotice),
 
     /// To the HF chain, after a `Scheme`.
     Positions(PositionReport),
@@ -111,6 +118,9 @@ canonical_enum!(ShapeMessage, "shape message", {
     28 => Profiles(Vec<ProfileRow>),
     29 => Orders(Vec<ExecutedOrder>),
     30 => ExchangeLeg(ExchangeLeg),
+    31 => Consortium(ConsortiumNotice),
+    32 => GivenUp((Vec<ChainId>, u64)),
+    33 => Paused((ShortId, Vec<AssetId>)),
     64 => Epochs(Vec<Epoch>),
 });
 

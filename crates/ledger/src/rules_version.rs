@@ -35,6 +35,12 @@ pub const RULES_OF_SECOND_RELEASE: u64 = 7;
 pub const RULES_OF_THIRD_RELEASE: u64 = 8;
 /// The first version under which chains tell each other their versions.
 pub const RULES_WITH_GREETINGS: u64 = 9;
+/// The first version under which no policy stops the return or rebooking of a `redeem`.
+pub const RULES_WITH_CORRECTIONS: u64 = 9;
+/// The first version that can give up a lost chain, and pauses clearing after a restore.
+pub const RULES_WITH_RECOVERY: u64 = 9;
+/// The first version under which a member can state the nodes of validators.
+pub const RULES_WITH_STATED_NODES: u64 = 9;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -57,6 +63,9 @@ pub(crate) struct RulesVersion {
     pub(crate) gives_up_frozen_chains: bool,
     /// Money is requested for the oldest waiting refunds first and for floats last.
     pub(crate) has_funding_order: bool,
+    /// A payment can use a merchant's money on other chains, and a merchant under an order pays
+    /// only what the HF chain grants.
+    pub(crate) has_recalls: bool,
     /// Most unanswered fund requests.
     pub(crate) fund_requests_max: usize,
     /// Largest amount of one payment.
@@ -73,12 +82,18 @@ pub(crate) struct RulesVersion {
     pub(crate) has_key_aliases: bool,
     /// A payment that a key answers uses up its own id, if that id outlives the key.
     pub(crate) retires_answered_ids: bool,
+    /// An answer by an alias always uses up the id, so that a copy without the alias cannot pay.
+    pub(crate) retires_aliased_ids: bool,
+    /// A sender can cancel a payment that has no outcome yet.
+    pub(crate) has_cancellations: bool,
     /// Payments and records can have the fingerprints of documents.
     pub(crate) has_documents: bool,
     /// A capture can pay further merchants.
     pub(crate) has_split_captures: bool,
     /// A customer can give a transfer back by naming it, as a merchant refunds a payment.
     pub(crate) has_returns: bool,
+    /// A `redeem` can be returned or rebooked with its proof, and a closed account keeps its signers.
+    pub(crate) has_corrections: bool,
     /// A payment can pass through dealers, and arrive in another currency.
     pub(crate) has_exchanges: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
@@ -89,12 +104,29 @@ pub(crate) struct RulesVersion {
     pub(crate) has_clearing: bool,
     /// Policies, levels and tags, the orders of regulators, and quotas.
     pub(crate) has_compliance: bool,
+    /// No policy of a leaver binds its pay-out, the members can waive their limits for it, and its
+    /// blocked money can always be seized.
+    pub(crate) frees_leavers: bool,
+    /// Under a charter, a move to a weaker chain counts as a change of validators, and a removal must
+    /// leave every chain its quorum.
+    pub(crate) guards_quorums: bool,
+    /// The cluster's policies bind own fees, which count towards limits, and issues to other
+    /// institutions. Its embargoes also bind captures, waiting refunds and its own fee.
+    pub(crate) tests_all_movements: bool,
+    /// A payment that another chain refuses costs no fee and no room under a limit.
+    pub(crate) has_free_refusals: bool,
+    /// Profiles can follow their accounts in later blocks, so they never make a slot too large to move.
+    pub(crate) profiles_follow: bool,
     /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
     /// References have room of their own, and the limits are higher.
     pub(crate) has_sealed_pages: bool,
     /// No replica can run release 0.1 or 0.2, which know neither patches nor streamed snapshots.
     /// Execution does not depend on this.
     pub(crate) allows_patches: bool,
+    /// An active chain that never had slots can be cancelled.
+    pub(crate) cancels_lost_chains: bool,
+    /// After a restore, members cannot pay each other until their cover is right again.
+    pub(crate) pauses_clearing: bool,
     /// Chains tell each other their versions. A message of later rules waits in its channel, and
     /// one that release 0.2 could not decode is tried again.
     pub(crate) has_greetings: bool,
@@ -110,23 +142,39 @@ impl RulesVersion {
             requests_float_with_refunds: version < 4,
             gives_up_frozen_chains: version >= 4,
             has_funding_order: version >= 5,
-            fund_requests_max: if version >= 5 { FUND_REQUESTS_MAX } else { UNANSWERED_MAX },
+            has_recalls: version >= 9,
+            fund_requests_max: match version {
+                0..=4 => UNANSWERED_MAX,
+                5..=8 => FUND_REQUESTS_MAX,
+                // A claim gets two replies.
+                _ => FUND_REQUESTS_MAX / 2,
+            },
             payment_amount_max: if version >= 5 { PAYMENT_AMOUNT_MAX } else { u128::MAX },
             has_terms: version >= 6,
             restricts_reads: version >= 6,
             has_shape: version >= 7,
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
             retires_answered_ids: version >= 8,
+            retires_aliased_ids: version >= 9,
+            has_cancellations: version >= 9,
             has_documents: version >= 8,
             has_split_captures: version >= 8,
             has_returns: version >= 8,
+            has_corrections: version >= RULES_WITH_CORRECTIONS,
             has_exchanges: version >= 8,
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
             has_clearing: version >= RULES_WITH_CLEARING,
             has_compliance: version >= RULES_WITH_COMPLIANCE,
+            frees_leavers: version >= 9,
+            guards_quorums: version >= RULES_WITH_STATED_NODES,
+            tests_all_movements: version >= 9,
+            has_free_refusals: version >= 9,
+            profiles_follow: version >= 9,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
             allows_patches: version >= 8,
+            cancels_lost_chains: version >= RULES_WITH_RECOVERY,
+            pauses_clearing: version >= RULES_WITH_RECOVERY,
             has_greetings: version >= RULES_WITH_GREETINGS,
         }
     }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::AccountStatus;
 use tributary_chain::epoch::ShortId;
 use tributary_chain::signers::{
-    JointSignature, KeyReset, SEVERAL_SIGNERS, Signers, SignersChange, SignersError, SignersOrder, joint_message,
+    JointSignature, KeyReset, SEVERAL_SIGNERS, Signers, SignersChange, SignersError, SignersOrder,
+    joint_message,
 };
 use tributary_chain::terms::Terms;
 use tributary_types::payment::Payment;
@@ -212,8 +213,10 @@ impl Core {
 
     /// Whether the row is well-formed, and belongs to an account that is here and has its owner.
     pub(crate) fn fits_its_account(&self, row: &AccountSigners) -> bool {
-        let account =
-            self.accounts.get(row.account).filter(|it| it.status != AccountStatus::Closed || self.rules.version.has_corrections);
+        let account = self
+            .accounts
+            .get(row.account)
+            .filter(|it| it.status != AccountStatus::Closed || self.rules.version.has_corrections);
         account.is_some_and(|it| it.owner == Some(row.signers.owner()))
             && row.signers.validate_form().is_ok()
             && row.reset.as_ref().is_none_or(|it| it.request.signers.validate_form().is_ok())

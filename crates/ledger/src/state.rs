@@ -28,12 +28,14 @@ use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
 use crate::engine::EngineState;
 use crate::epochs::EpochState;
-use crate::features::charter::{ActLog, Governance};
+use crate::features::charter::{ActLog, Consortium, Governance};
 use crate::features::clearing::Tallies;
 use crate::features::compliance::Compliance;
+use crate::floats::Floats;
 use crate::genesis::{Genesis, GenesisError};
 use crate::greetings::Peers;
-use crate::resharding::ShapeState;
+use crate::hf::recalls::Recalls;
+use crate::resharding::{LostChains, ShapeState};
 use crate::rules_version::RULES_MAX;
 use crate::signers::AccountSigners;
 use crate::state::account::Account;
@@ -57,10 +59,14 @@ pub(crate) struct Core {
     pub(crate) decoder: u64,
     pub(crate) terms: TermsState,
     pub(crate) shape: ShapeState,
+    pub(crate) lost: Hashed<LostChains>,
     pub(crate) engine: Hashed<Option<EngineState>>,
     pub(crate) epochs: Hashed<EpochState>,
     pub(crate) governance: Hashed<Governance>,
+    pub(crate) consortium: Hashed<Consortium>,
     pub(crate) acts: ActLog,
+    pub(crate) floats: Hashed<Floats>,
+    pub(crate) recalls: Hashed<Recalls>,
     pub(crate) tallies: Tallies,
     pub(crate) compliance: Compliance,
 }
@@ -102,7 +108,11 @@ impl Core {
             engine: Hashed::new(EngineState::at_genesis(genesis, chain)),
             epochs: Hashed::new(EpochState::default()),
             governance: Hashed::new(Governance::default()),
+            consortium: Hashed::new(Consortium::default()),
             acts: ActLog::default(),
+            lost: Hashed::new(LostChains::default()),
+            floats: Hashed::new(Floats::default()),
+            recalls: Hashed::new(Recalls::default()),
             tallies: Tallies::default(),
             compliance: Compliance::default(),
             shape: ShapeState::new(
@@ -115,17 +125,20 @@ impl Core {
 
     /// Whether this chain stopped sending transfers and announcements to `peer`. It does so once
     /// the peer's quorum has signed a message that breaks the rules: replies from the peer are then
-    /// ignored.
+    /// ignored. It also does so for a lost chain.
     pub(crate) fn is_given_up(&self, peer: ChainId) -> bool {
         self.rules.version.gives_up_frozen_chains
             && self.channels.inbox(peer).is_some_and(|inbox| inbox.evidence().is_some())
+            || self.lost.get().given_up.contains(&peer)
     }
 
     /// Refuses a header of another epoch or of a chain that the charter excludes, and messages that this
     /// chain's rules do not know yet.
     pub(crate) fn check_kinds(&self, delivery: &Delivery) -> Result<(), InboxError> {
         self.check_epoch(&delivery.header)?;
-        if !self.governance.get().hears(delivery.source()) {
+        if !self.governance.get().hears(delivery.source())
+            || self.lost.get().given_up.contains(&delivery.source())
+        {
             return Err(InboxError::UnknownSource(delivery.source()));
         }
         let is_known = |it| self.rules.version.has_shape || !matches!(it, &Message::Shape(_));

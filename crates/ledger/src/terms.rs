@@ -4,6 +4,7 @@
 //! Exchanges are in [`crate::features::exchange`].
 
 mod cancellations;
+mod corrections;
 mod holds;
 mod issuer_keys;
 mod keys;

@@ -10,9 +10,10 @@ use tributary_chain::evidence::DoubleSignature;
 use tributary_chain::merkle::RangePath;
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_chain::record::{Record, RecordSubject};
+use tributary_chain::resolution::AdminAction;
 use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery};
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
-use tributary_ledger::governance::{Act, GovernanceView, Inventory};
+use tributary_ledger::governance::{Act, GovernanceView, Inventory, Needed};
 use tributary_ledger::proof::{
     BlockProof, ClearingProof, DocumentProof, ExchangeProof, OutcomeProof, RecordProof,
     RoutesProof, ShapeProof, StateProof, TopologyProof,
@@ -214,6 +215,10 @@ pub enum Query {
         from: BlockHeight,
         before: BlockHeight,
     },
+    /// The agreement that an action of this chain needs now.
+    Needed(Box<AdminAction>),
+    /// The chain's present settlement interval.
+    SettlementInterval,
     /// As [`Query::Governance`], which leaves out the actions that release 0.3 cannot decode.
     WholeGovernance(Option<Hash>),
     /// As [`Query::Acts`], which leaves them out too.
@@ -305,6 +310,9 @@ pub enum AnswerValue {
     TopologyProof(Option<Box<TopologyProof>>),
     RefundedExchange(Option<PaymentId>),
     SlotCounts(SlotCounts),
+    Needed(Option<Box<Needed>>),
+    /// In milliseconds.
+    SettlementInterval(u64),
 }
 
 /// The number of events in some blocks, by the slot of the account that routes each payment.

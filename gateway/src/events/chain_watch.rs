@@ -51,9 +51,10 @@ impl ChainWatch {
 
     /// The index has read all chains to their ends, which saves the next round of reads. Only the
     /// watch's own read declares a new or failed chain reachable.
-    pub fn note_newest(&self, cursor: &EventCursor) {
+    pub fn note_newest(&self, cursor: &EventCursor, active: &[ChainId]) {
         let mut all = self.lock();
-        for chain in cursor.positions().into_keys() {
+        all.retain(|chain, _| active.contains(chain));
+        for chain in cursor.positions().into_keys().filter(|it| active.contains(it)) {
             let Some(seen) = all.get_mut(&chain).filter(|it| it.failure.is_none()) else { return };
             seen.newest = Some(cursor.only(chain));
         }

@@ -146,7 +146,7 @@ impl Writer<'_> {
         };
         self.until = self.follower.progress().coverage.until;
         if let Some(cursor) = self.follower.cursor().filter(|_| step.is_current) {
-            self.api.chains.note_newest(cursor);
+            self.api.chains.note_newest(cursor, &self.api.client.chain_ids());
         }
         let count = step.event_count as u64;
         metrics::counter!("tributary_gateway_index_events_total").increment(count);

@@ -166,7 +166,8 @@ impl Submission {
         let cancels = caller.wants_final && self.may_cancel();
         // An older router or chain would refuse the whole group for one term that it does not know.
         let terms = self.request.terms();
-        let may_join = matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8() && !cancels;
+        let may_join =
+            matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8() && !cancels;
         let arrival = if commit.is_some() { Arrival::InBurst } else { Arrival::Alone };
         let joined = may_join.then(|| api.joiner.submit(&client, self.request.clone(), arrival));
         api.joiner.leave_burst(commit);

@@ -110,6 +110,9 @@ fn verdict(
             (Tone::Waiting, "Pending", why)
         }
         (OutcomeCode::Held, _) => (Tone::Quiet, "Held", sentence(code.reason())),
+        (OutcomeCode::RegistryConflict, _) => {
+            (Tone::Quiet, "Cancelled", "Its sender cancelled it. No money moved.".to_owned())
+        }
         (OutcomeCode::Voided, _) => (Tone::Quiet, "Voided", sentence(code.reason())),
         (_, [other, ..]) if !is_remembered(code) || silent.contains(&client.chain_for(payment)) => {
             (Tone::Waiting, "Unknown", silence(*other))
@@ -205,7 +208,9 @@ impl Story {
                     format!("Chain {hf_chain}, which keeps it, does not answer.")
                 }
                 None if is_waiting => match client.admin().settlement_interval_ms(chain).await {
-                    Ok(ms) => format!("Chain {chain} sends its totals every {}.", cell::whole_ms(ms).text),
+                    Ok(ms) => {
+                        format!("Chain {chain} sends its totals every {}.", cell::whole_ms(ms).text)
+                    }
                     Err(_) => format!("Chain {chain} does not answer."),
                 },
                 None => usual(),

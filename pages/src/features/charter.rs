@@ -21,7 +21,7 @@ use tributary_gateway::api_keys::Scope;
 use tributary_gateway::limits::WAIT_DEFAULT;
 use tributary_reports::charter::ballots;
 use tributary_reports::charter::proposals::Chains;
-use tributary_reports::charter::review::Review;
+use tributary_reports::charter::review::{Review, state_nodes};
 use tributary_reports::outcome::{OutcomeUnknown, if_known};
 use tributary_service::with_causes;
 
@@ -66,7 +66,9 @@ async fn check_dependencies(
     if actions.iter().all(|it| it.departure().is_none()) {
         return Ok(());
     }
-    review(visit, chains, actions).await?.check().map_err(failure)
+    review(visit, chains, actions).await?.check().map_err(failure)?;
+    let (client, sample) = (patient_client(visit), visit.site.watch.sample().await);
+    state_nodes(&client, &sample.topology, chains.charter(), actions).await.map_err(failure)
 }
 
 /// Carries out what has passed, and leads to the proposal if this member can still read it.

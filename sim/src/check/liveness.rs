@@ -42,6 +42,7 @@ pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
         .or_else(|| unequal(cluster))
         .or_else(|| unsettled(cluster))
         .or_else(|| not_upgraded(cluster.context))
+        .or_else(|| lacking_last_rules(cluster.context))
         .or_else(|| not_switched(cluster.context))
         .or_else(|| unreleased(cluster.context))
         .or_else(|| growing(cluster.context))
@@ -77,6 +78,25 @@ fn not_upgraded(context: &Context) -> Option<String> {
     let chain =
         context.cluster.chains.iter().find(|chain| !context.archive.is_upgraded(**chain))?;
     context.scenario.upgrades.then(|| format!("chain {chain} has old rules"))
+}
+
+/// Once a chain was added, a slot has moved or a charter is adopted, the chains must have greeted too.
+fn lacking_last_rules(context: &Context) -> Option<String> {
+    let Context { scenario, cluster, checks, .. } = context;
+    let hf = checks.ledger(cluster.hf).filter(|_| scenario.passes_third_release())?;
+    let mut chains = context.rosters.keys().copied().filter(|it| context.is_active(*it));
+    let must_greet = hf.charter().is_some()
+        || chains.clone().any(|it| !cluster.chains.contains(&it))
+        || context.growth.shape.as_ref().is_some_and(|it| it.routes != cluster.genesis.routes);
+    chains.find_map(|chain| {
+        let ledger = checks.ledger(chain)?;
+        if ledger.rules().version < scenario.last_rules {
+            return Some(format!("chain {chain} lacks rules version {}", scenario.last_rules));
+        }
+        let known = u64::from(hf.peer_rules(chain).min(ledger.peer_rules(cluster.hf)));
+        (must_greet && chain != cluster.hf && known < scenario.last_rules)
+            .then(|| format!("chain {chain} and the HF chain have not greeted each other"))
+    })
 }
 
 fn not_switched(context: &Context) -> Option<String> {
@@ -151,6 +171,9 @@ fn unsettled(cluster: &ClusterView<'_>) -> Option<String> {
             return Some(format!(
                 "chain {chain} at {time} has not settled {settlement:?}, due {due:?}, {channels:?}"
             ));
+        }
+        if let Some(due) = ledger.floats_due() {
+            return Some(format!("chain {chain} has a recall or a kept grant until {due}"));
         }
         let mut channels = ledger.channel_status().into_iter();
         if let Some(channel) = channels.find(|it| it.sent != it.acknowledged && is_needed(it.peer))

@@ -13,7 +13,9 @@ use tributary_chain::{Body, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger, Parameters};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, InstitutionId, OutcomeCode, PaymentId, Receipt, SlotRange, TimeMs};
+use tributary_types::{
+    AccountId, InstitutionId, OutcomeCode, PaymentId, Receipt, SlotRange, TimeMs,
+};
 
 use super::Violation;
 use super::outcomes::with_terms;

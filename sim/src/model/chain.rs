@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use tributary_chain::epoch::{Restore, ShortId};
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::terms::Terms;
@@ -47,6 +48,9 @@ pub struct Chain {
     pub(crate) compliance: Compliance,
     pub(super) shape: Shape,
     pub(crate) plan: Plan,
+    pub(super) restore: Option<Restore>,
+    /// The one that has begun after the restore.
+    pub(crate) epoch: Option<ShortId>,
     pub(super) floats: Floats,
     pub(crate) accounts: BTreeMap<AccountId, Account>,
     /// The usual ids of names whose accounts a rule has placed: each with its asset and that account.
@@ -143,6 +147,8 @@ impl Chain {
             validators: Validators::new(validators, Engine::first(&rules, id)),
             shape: Shape::new(rules.routes.clone(), added.is_some()),
             plan: Plan::default(),
+            restore: None,
+            epoch: None,
             floats: Floats::default(),
             governance: Governance::default(),
             clearing: Clearing::default(),
@@ -181,13 +187,20 @@ impl Chain {
         let time = median.min(before.saturating_add(self.rules.time_step_ms_max)).max(before);
         self.block = Block {
             height: self.block.height.next(),
-            time: TimeMs::new(time),
+            time: TimeMs::new(if self.awaits_epoch() { before } else { time }),
             items: body.batches.iter().map(|b| b.operations.len() + b.payments.len()).sum(),
             sent_before: self.channels.iter().map(|(peer, it)| (*peer, it.sent)).collect(),
             chosen_receipts: choices.map(|it| it.receipts.clone()).unwrap_or_default(),
             ..Block::default()
         };
         self.block.authority.has_charter = self.governance.charter.is_some();
+        if let Some(choices) = choices.filter(|_| self.is_hf() && self.guards_quorums()) {
+            // Only deliveries change the HF chain's table, so its ballots see the new one.
+            self.shape.routes = choices.routes.clone();
+        }
+        if self.awaits_epoch() {
+            return;
+        }
         self.ids.forget(self.oldest_id());
         self.forget_former_owners();
         self.expire_terms();
@@ -344,6 +357,7 @@ impl Chain {
         }
         self.refill_floats();
         let Some(choices) = choices else { return Ok(()) };
+        self.adopt_pause(&choices.paused)?;
         self.adopt_messages(choices)?;
         if self.is_hf() {
             self.end_clearing(choices)?;

@@ -106,6 +106,7 @@ impl Chain {
         let sets = self.later_sets(own.sets.last()?, delivery)?;
         let signers = sets.last().or(own.sets.last())?;
         let genuine = leaf.peer == self.id
+            && self.epoch.is_none_or(|it| it.is_in(&delivery.header))
             && !self.governance.cancelled.contains(&source.id)
             && !self.plan.given_up.contains(&source.id)
             && (self.version().has_shape || !needs_shape)

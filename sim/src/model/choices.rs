@@ -30,6 +30,8 @@ pub struct Choices {
     pub(super) sealed: Vec<SealedRows>,
     /// The assets for which the chain wants opening positions.
     pub(crate) uncounted: Vec<AssetId>,
+    /// The assets in which members cannot pay each other after a restore.
+    pub(super) paused: Vec<AssetId>,
 }
 
 /// A message about the shape, as far as the model reads it.
@@ -95,7 +97,7 @@ impl Chain {
             let predicted = self.channels.get_mut(&peer).map(|it| it.take_after(before));
             let mut predicted = predicted.unwrap_or_default().into_iter();
             // What a joining chain is sent depends on how much it has acknowledged.
-            let is_copy = !self.plan.is_active(peer);
+            let is_copy = !self.plan.is_active(peer) && !self.plan.given_up.contains(&peer);
             for (message, told) in choices.sent.get(&peer).into_iter().flatten() {
                 self.check_tag(peer, message)?;
                 let note = match told {

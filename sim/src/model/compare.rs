@@ -172,7 +172,7 @@ impl Chain {
                 let found = ledger.signers(*id).map(|it| Keys {
                     changes: it.version,
                     signers: it.signers,
-                    reset: it.reset.map(|reset| (reset.request, reset.allowed_from)),
+                    reset: it.reset.map(|reset| (reset.request, reset.allowed_from, reset.epoch)),
                 });
                 expect(here, format_args!("the signers of {id}"), &account.keys(), &found)?;
             }

@@ -8,6 +8,7 @@ mod placement;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tributary_chain::epoch::Epoch;
 use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
 use tributary_chain::{Header, ValidatorSet};
@@ -23,6 +24,7 @@ pub(super) use self::orders::Plan;
 use super::chain::Chain;
 use super::channel::Channel;
 use super::choices::Told;
+use super::consortium::Known;
 use super::difference::{Difference, expect};
 use super::terms::{Hold, Key, Refunded};
 use crate::features::charter::model::Notice;
@@ -67,12 +69,16 @@ pub(crate) enum Note {
     Charter(Notice),
     /// With the version of the first charter that a user chain got.
     CharterTaken(u64),
+    Consortium(Known),
     Scheme(Scheme),
     Shares(AssetId, Vec<(Party, ShareOrder)>),
     Positions(Report),
+    Paused(Vec<AssetId>),
+    Epochs(Vec<Epoch>),
     /// With the HF chain's version of the rules.
     Compliance(Update, u64),
     Routes(RouteTable),
+    GivenUp(Vec<ChainId>),
     Placement(PlacementEntry),
     Give {
         number: u64,
@@ -136,8 +142,24 @@ impl Chain {
                 self.plan.activate(to);
                 Ok(Some(Note::Limits(*limits)))
             }
+            Told::Order(note @ Note::Paused(assets)) => {
+                expect(here, "the paused assets", &self.clearing.pause.assets, assets)?;
+                Ok(Some(note.clone()))
+            }
             Told::Order(note @ Note::Shares(asset, orders)) => {
                 self.send_shares(to, *asset, orders)?;
+                Ok(Some(note.clone()))
+            }
+            Told::Order(note @ Note::Give { slots, .. }) => {
+                self.plan.doubtful.insert(slots.chain);
+                Ok(Some(note.clone()))
+            }
+            Told::Order(note @ Note::GivenUp(chains)) => {
+                expect(here, "the lost chains", &self.plan.given_up, chains)?;
+                Ok(Some(note.clone()))
+            }
+            Told::Order(note @ Note::Consortium(known)) => {
+                self.governance.consortium.told.insert(to, known.clone());
                 Ok(Some(note.clone()))
             }
             Told::Order(note) => Ok(Some(note.clone())),
@@ -163,13 +185,17 @@ impl Chain {
             Note::Greeting(version) => self.take_greeting(source, *version),
             Note::Charter(notice) => self.take_charter(notice),
             Note::CharterTaken(_) => self.take_confirmation(header),
+            Note::Consortium(known) => self.governance.consortium.learn(source, known),
             Note::Scheme(scheme) => self.take_scheme(scheme),
             Note::Shares(asset, orders) => self.take_shares(*asset, orders),
+            Note::Paused(assets) => self.clearing.pause.set(assets),
+            Note::Epochs(epochs) => self.learn_epochs(epochs),
             Note::Positions(report) => self.take_report(source, report.clone()),
             Note::Compliance(update, rules) => self.take_update(update, *rules),
             Note::Limits(_) if self.shape.keeps_floats => {}
             Note::Limits(limits) => self.current.limits = *limits,
             Note::Routes(routes) => self.learn_routes(routes),
+            Note::GivenUp(chains) => self.plan.given_up.clone_from(chains),
             Note::Placement(entry) => self.store_placement(entry.clone()),
             Note::Give { number, slots, routes } => {
                 self.learn_routes(routes);

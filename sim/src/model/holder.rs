@@ -24,7 +24,7 @@ pub struct Account {
     pub(crate) debits: u128,
     pub(crate) credits: u128,
     pub(crate) owner: Option<PublicKey>,
-    /// `None` before the first change, and once the account is closed.
+    /// `None` before the first change, and once the account is closed under rules without corrections.
     pub(super) changed_keys: Option<Keys>,
     pub(crate) profile: Profile,
     /// `None` until a rule reads them.

@@ -48,7 +48,12 @@ impl Chain {
 
     /// Grants as much of a request as the merchant has. A frozen merchant pays nothing, and none
     /// pays what is blocked.
-    pub(super) fn send_fund(&mut self, source: ChainId, account: AccountId, requested: Amount) -> Option<()> {
+    pub(super) fn send_fund(
+        &mut self,
+        source: ChainId,
+        account: AccountId,
+        requested: Amount,
+    ) -> Option<()> {
         let merchant = self.merchants.get(&account)?;
         let asset = merchant.asset;
         let sent = merchant.chains.get(&source).map_or(0, |known| known.funds_sent);

@@ -47,6 +47,7 @@ impl Chain {
             (Action::ChangeSigners(order), false) => self.change_signers(by, order),
             (Action::OpenMerchant(open), true) => self.open_merchant(by, open),
             (Action::SetMerchantStatus(set), true) => self.set_merchant_status(by, set),
+            (Action::SetSettlement(set), _) => self.set_settlement(has_right, *set),
             (Action::SetFloat(set), true) => self.set_float(by, set),
             (Action::Register(change), true) => self.register(has_right, change),
             (Action::SetRules(set), _) => self.accept_rules(has_right, *set),
@@ -119,6 +120,7 @@ impl Chain {
         self.check_sponsor(AccountClass::User, by, set.account, Business::Existing)?;
         let status = self.accounts.get(&set.account).map_or(set.status, |it| it.status);
         self.check_closing(set.account, (status, set.status))?;
+        let keeps_keys = self.version().has_corrections;
         let mut in_transit = self.in_transit.values().flatten();
         let mut waiting = self.proxies.values().flat_map(|proxy| &proxy.waiting);
         let expects = in_transit.any(|payment| payment.debit == set.account)
@@ -132,17 +134,21 @@ impl Chain {
             return Err(OutcomeCode::AccountNotEmpty.into());
         }
         account.status = set.status;
-        if closes && account.changed_keys.take().is_some() {
+        if closes && let Some(mut keys) = account.changed_keys.take() {
+            keys.reset = None;
+            account.changed_keys = keeps_keys.then_some(keys);
             self.block.seen.push("signers: account closed");
         }
         Ok(())
     }
 
     fn open_merchant(&mut self, by: InstitutionId, open: &OpenMerchant) -> Result<(), Refused> {
-        self.check_sponsor(AccountClass::Hf, by, open.account, Business::New)?;
+        let business =
+            if self.version().frees_leavers { Business::Existing } else { Business::New };
+        self.check_sponsor(AccountClass::Hf, by, open.account, business)?;
         self.check_asset(open.asset)?;
         check_float(&open.float)?;
-        if !open.account.is_named(by, &open.name) {
+        if !open.account.is_named(open.account.institution(), &open.name) {
             return Err(OutcomeCode::Malformed.into());
         }
         if let Some(known) = self.merchants.get(&open.account) {

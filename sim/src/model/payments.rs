@@ -31,7 +31,10 @@ impl Chain {
             if payee.room < amount {
                 return Err(overflow);
             }
-            if !proxy.waiting.is_empty() || proxy.totals.balance() < amount || self.is_grants_only(payment.debit) {
+            if !proxy.waiting.is_empty()
+                || proxy.totals.balance() < amount
+                || self.is_grants_only(payment.debit)
+            {
                 self.check_policies(signed, &[*payment])?;
                 return self.await_funds(payment);
             }
@@ -136,7 +139,8 @@ impl Chain {
         payer: &Holder,
         signed: SignedPayment<'_>,
     ) -> Result<(), Refused> {
-        let is_joint = signed.terms.is_some_and(|it| it.joint_signature.is_some());
+        let is_joint = signed.terms.is_some_and(|it| it.joint_signature.is_some())
+            && self.accounts.get(&signed.payment.debit).and_then(Account::keys).is_some();
         let Some(owner) = payer.owner.filter(|_| !is_joint) else { return Ok(()) };
         let signature = signed.signature.ok_or(OutcomeCode::OwnerSignatureMissing)?;
         let hash = owner_message(&self.rules.cluster, signed.record, signed.terms);
@@ -145,7 +149,7 @@ impl Chain {
     }
 
     /// A user that has moved keeps the issuer of its chain in the genesis, which gets a row here.
-    fn open_issuer(&mut self, payment: &Payment) -> Result<(), Refused> {
+    pub(super) fn open_issuer(&mut self, payment: &Payment) -> Result<(), Refused> {
         let (issuer, user) = match payment.kind {
             PaymentKind::Issue if self.shape.has_moves => (payment.debit, payment.credit),
             PaymentKind::Redeem if self.shape.has_moves => (payment.credit, payment.debit),
@@ -163,7 +167,7 @@ impl Chain {
 
     /// A payment runs on the chain of its user. A transfer runs on the chain of its payer. Once slots
     /// move, that is checked before the id.
-    fn check_place(&self, payment: &Payment) -> Result<(), Refused> {
+    pub(super) fn check_place(&self, payment: &Payment) -> Result<(), Refused> {
         if self.shape.has_moves {
             return Ok(());
         }

@@ -196,7 +196,11 @@ impl Chain {
 
 /// A user chain's side.
 impl Chain {
-    pub(super) fn set_settlement(&mut self, has_right: bool, set: SetSettlement) -> Result<(), Refused> {
+    pub(super) fn set_settlement(
+        &mut self,
+        has_right: bool,
+        set: SetSettlement,
+    ) -> Result<(), Refused> {
         if !self.version().has_recalls {
             return Err(OutcomeCode::Malformed.into());
         }

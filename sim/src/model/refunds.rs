@@ -52,7 +52,8 @@ impl Chain {
         let Some(proxy) = self.proxies.get(&id) else { return };
         let amount = proxy.missing_funds(self.version(), self.shape.keeps_floats);
         let is_claim = !proxy.waiting.is_empty();
-        let asking = amount > 0 && proxy.request.is_none() && !self.send_request(id, amount, is_claim);
+        let asking =
+            amount > 0 && proxy.request.is_none() && !self.send_request(id, amount, is_claim);
         self.proxies.entry(id).and_modify(|it| it.asking = asking);
     }
 

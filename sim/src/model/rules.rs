@@ -39,6 +39,8 @@ pub struct Version {
     /// Requests for the oldest waiting refunds come first, then the settlement, then requests for
     /// floats.
     pub(super) has_funding_order: bool,
+    /// Payments can claim a merchant's money from other chains, and the interval can be set.
+    pub(crate) has_recalls: bool,
     /// Most requests for funds without an answer.
     pub(super) fund_requests_max: usize,
     /// Most money that one payment moves.
@@ -53,11 +55,16 @@ pub struct Version {
     pub(super) has_aliases: bool,
     /// A key's answer is final also for an id that lasts longer than the key.
     pub(super) retires_ids: bool,
+    /// An alias's answer is final also for a copy without the alias.
+    pub(super) retires_aliased_ids: bool,
+    pub(super) has_cancellations: bool,
     /// A payment can carry the fingerprint of a document.
     pub(super) has_documents: bool,
     pub(super) has_split_captures: bool,
     /// A user can give back a transfer with its proof.
     pub(super) has_returns: bool,
+    /// A redeem can be returned or rebooked with its proof, and a closed account keeps its keys.
+    pub(super) has_corrections: bool,
     /// A payment can pass through dealers, and arrive in another asset.
     pub(super) has_exchanges: bool,
     /// A user to whom a refund waits cannot be closed.
@@ -68,10 +75,20 @@ pub struct Version {
     pub(super) has_signers: bool,
     /// Payments between institutions are counted.
     pub(crate) has_clearing: bool,
+    /// After a restore, members cannot pay each other until the agent resumes.
+    pub(crate) pauses_clearing: bool,
+    /// An active chain that never had slots can be cancelled.
+    pub(crate) cancels_lost_chains: bool,
     /// The chain knows policies, levels and tags, and the orders of regulators.
     pub(crate) has_compliance: bool,
+    pub(crate) tests_all_movements: bool,
+    pub(crate) has_free_refusals: bool,
     /// The chain can switch to BFT.
     pub(super) has_engines: bool,
+    /// A leaver's pay-out is spared some rules, and a seizure finds a merchant of it.
+    pub(crate) frees_leavers: bool,
+    /// Moves to weaker chains need more approvals, and a removal must leave every quorum.
+    pub(super) guards_quorums: bool,
     /// Chains tell each other their versions.
     pub(crate) has_greetings: bool,
 }
@@ -83,23 +100,37 @@ impl Version {
             limits_proxies_only: is_before_4,
             requests_float_with_refunds: is_before_4,
             has_funding_order: !is_before_5,
-            fund_requests_max: UNANSWERED_MAX - if is_before_5 { 0 } else { STATEMENT_PLACES },
+            has_recalls: number >= 9,
+            fund_requests_max: match number {
+                0..=4 => UNANSWERED_MAX,
+                5..=8 => UNANSWERED_MAX - STATEMENT_PLACES,
+                _ => (UNANSWERED_MAX - STATEMENT_PLACES) / 2,
+            },
             payment_max: if is_before_5 { u128::MAX } else { PAYMENT_MAX },
             has_terms: number >= 6,
             has_shape: number >= 7,
             has_sealed_pages: number >= 8,
             has_aliases: number >= 8,
             retires_ids: number >= 8,
+            retires_aliased_ids: number >= 9,
+            has_cancellations: number >= 9,
             has_documents: number >= 8,
             has_split_captures: number >= 8,
             has_returns: number >= 8,
+            has_corrections: number >= 9,
             has_exchanges: number >= 8,
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
             has_signers: number >= 8,
             has_clearing: number >= 8,
+            pauses_clearing: number >= 9,
+            cancels_lost_chains: number >= 9,
             has_compliance: number >= 8,
+            tests_all_movements: number >= 9,
+            has_free_refusals: number >= 9,
             has_engines: number >= 8,
+            frees_leavers: number >= 9,
+            guards_quorums: number >= 9,
             has_greetings: number >= 9,
         }
     }

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use tributary_chain::AccountStatus;
+use tributary_chain::epoch::ShortId;
 use tributary_chain::signers::{
     JointSignature, KeyReset, KeySignature, SEVERAL_SIGNERS, Signers, SignersChange, SignersOrder,
 };
@@ -27,8 +28,8 @@ const DELAY_MS_MAX: u64 = 365 * 86_400_000;
 pub(crate) struct Keys {
     pub(super) changes: u64,
     pub(crate) signers: Signers,
-    /// With the time from which it can be completed.
-    pub(super) reset: Option<(KeyReset, TimeMs)>,
+    /// With the time from which it can be completed, and the only epoch in which it can.
+    pub(super) reset: Option<(KeyReset, TimeMs, Option<ShortId>)>,
 }
 
 impl Account {
@@ -129,17 +130,22 @@ impl Chain {
             (RequestReset(request), None) => {
                 let delay_ms = keys.signers.reset_delay_ms.ok_or(NO_RESETS)?;
                 check_form(&request.signers)?;
-                keys.reset = Some((request.clone(), self.block.time.plus_ms(delay_ms)));
+                keys.reset = Some((request.clone(), self.block.time.plus_ms(delay_ms), self.epoch));
                 "signers: reset requested"
             }
-            (CompleteReset(named), Some((request, from))) if *named == from => {
+            (CompleteReset(named), Some((request, from, epoch))) if *named == from => {
+                if epoch != self.epoch {
+                    return Err((Unauthorized, "signers: reset refused, before a restore"));
+                }
                 if self.block.time < from {
                     return Err((Unauthorized, "signers: reset refused, too early"));
                 }
                 return replaced_by(&request.signers, "signers: reset completed");
             }
-            (WithdrawReset(named), Some((_, from))) if *named == from => "signers: reset withdrawn",
-            (ObjectToReset(named), Some((_, from))) if *named == from => {
+            (WithdrawReset(named), Some((_, from, _))) if *named == from => {
+                "signers: reset withdrawn"
+            }
+            (ObjectToReset(named), Some((_, from, _))) if *named == from => {
                 check_signatures(&keys.signers, 1, &message, signatures)?;
                 match by == account.institution() {
                     true => "signers: objection",

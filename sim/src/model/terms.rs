@@ -1,5 +1,6 @@
 //! Payments with terms: the order of their checks, and what a chain keeps for them.
 
+mod corrections;
 mod holds;
 mod keys;
 mod pages;
@@ -69,6 +70,13 @@ pub struct Request {
 }
 
 impl Request {
+    fn content(&self, signed: SignedPayment<'_>, terms: &Terms) -> Content {
+        match terms.only_cancel() {
+            true => Content::Payment(*signed.record),
+            false => Content::WithTerms(Box::new(self.clone())),
+        }
+    }
+
     pub(crate) fn new(payment: Payment, terms: &Terms) -> Self {
         let (purpose, refund) = match &terms.purpose {
             Purpose::Refund(it) => (None, Some((it.refunded_before, vec![it.original.record]))),
@@ -138,11 +146,12 @@ impl Chain {
                 && !self.version().has_compliance
             || terms.purpose.is_split_capture() && !self.version().has_split_captures
             || terms.purpose.exchange().is_some() && !self.version().has_exchanges
+            || terms.cancellation.is_some() && !self.version().has_cancellations
         {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, request) = (signed.payment.id, Request::new(signed.payment, terms));
-        let content = Content::WithTerms(Box::new(request.clone()));
+        let content = request.content(signed, terms);
         let item = Item::of_payment(&between_ends(signed), &content);
         if let Some(key) = terms.key {
             if self.shape.has_moves {
@@ -165,8 +174,12 @@ impl Chain {
             (None, None) => {}
         }
         let signed = SignedPayment { key_until: new.as_ref().map(|(key, _)| key.until), ..signed };
-        self.check_joint_signature(signed, terms)?;
-        let receipt = self.run_purpose(signed, &terms.purpose).unwrap_or_else(Refused::receipt);
+        let receipt = if let Some(cause) = terms.cancellation {
+            self.cancel_payment(signed, terms, cause).unwrap_or_else(Refused::receipt)
+        } else {
+            self.check_joint_signature(signed, terms)?;
+            self.run_purpose(signed, &terms.purpose).unwrap_or_else(Refused::receipt)
+        };
         self.ids.remember(id, content, receipt.code, self.block.position());
         if receipt.code.is_pending() {
             let refund_of = match &terms.purpose {
@@ -193,6 +206,12 @@ impl Chain {
         signed: SignedPayment<'_>,
         purpose: &Purpose,
     ) -> Result<Receipt, Refused> {
+        if let (Purpose::Refund(terms), PaymentKind::Issue | PaymentKind::Redeem) =
+            (purpose, signed.payment.kind)
+            && self.version().has_corrections
+        {
+            return self.correct(signed, terms);
+        }
         if !matches!(purpose, Purpose::Plain | Purpose::Exchange(_)) {
             self.check_purpose(signed, purpose)?;
             let ends_open_hold = purpose

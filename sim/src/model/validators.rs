@@ -19,7 +19,7 @@ pub(crate) struct Validators {
     next_number: u16,
     /// Counts orders and steps.
     revision: u64,
-    change: Option<ValidatorChange>,
+    pub(super) change: Option<ValidatorChange>,
     is_decided: bool,
     pub(super) engine: Engine,
 }

@@ -24,7 +24,8 @@ impl Overrides {
     /// A mix that the command line accepts too.
     #[must_use]
     pub fn mixed(seed: u64) -> Self {
-        let last_rules = Prng::new(seed).fork("mix rules").happens(NEWEST_RULES).then_some(RULES_MAX);
+        let last_rules =
+            Prng::new(seed).fork("mix rules").happens(NEWEST_RULES).then_some(RULES_MAX);
         let mut prng = Prng::new(seed).fork("mix");
         let engine = ENGINES[prng.index(ENGINES.len())];
         if engine != Engine::Raft && prng.happens(SOMETIMES) {
@@ -32,6 +33,7 @@ impl Overrides {
         }
         let feature = Chance::percent(FEATURE_PERCENTS[prng.index(FEATURE_PERCENTS.len())]);
         let (restores, long) = (prng.happens(SOMETIMES), prng.happens(SOMETIMES));
+        let combines = !restores || last_rules.is_some();
         let may_be_old = !restores && engine != Engine::Bft;
         let profile = prng.pick(&PROFILES).and_then(|name| Profile::named(name));
         Self {
@@ -44,9 +46,9 @@ impl Overrides {
                 .pick(&OLD_RULES)
                 .copied()
                 .filter(|_| may_be_old && prng.happens(OFTEN)),
-            growth: (!restores && prng.happens(feature)).then_some(true),
-            sealing: (!restores && prng.happens(feature)).then_some(true),
-            charter: !restores && prng.happens(feature),
+            growth: (combines && prng.happens(feature)).then_some(true),
+            sealing: (combines && prng.happens(feature)).then_some(true),
+            charter: combines && prng.happens(feature),
             clearing: prng.happens(feature),
             policies: prng.happens(feature),
             exchanges: prng.happens(feature),

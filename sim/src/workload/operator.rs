@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::Action;
-use tributary_chain::set_rules::{SetRules, TermLimits};
+use tributary_chain::set_rules::{SetRules, SetSettlement, TermLimits};
 use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_types::ChainId;
 
@@ -68,7 +68,12 @@ impl Workload {
                 false => RETRY_US_MAX,
             };
             self.rules_due_us.insert(chain, context.now_us + self.prng.below(longest_us));
-            let action = self.set_rules(chain, context);
+            let action = if context.archive.version(chain) >= 9 && self.prng.below(3) == 0 {
+                let interval_ms = self.prng.between(100, 2_000);
+                Action::SetSettlement(SetSettlement { chain, interval_ms })
+            } else {
+                self.set_rules(chain, context)
+            };
             let order = self.operation(context, chain, BANK, action);
             numbers.push(self.remember(order, context));
         }

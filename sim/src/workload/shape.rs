@@ -90,7 +90,9 @@ impl Workload {
                 return Some(ShapeChange::AddChain(NewChain { id, validators }));
             }
             (6, .., Some(chain)) => return Some(ShapeChange::CancelChain(chain)),
-            (6 | 7, .., None) if context.archive.version(context.cluster.hf) >= RULES_WITH_RECOVERY => {
+            (6 | 7, .., None)
+                if context.archive.version(context.cluster.hf) >= RULES_WITH_RECOVERY =>
+            {
                 return Some(ShapeChange::CancelChain(self.prng.pick(&shape.added)?.id));
             }
             (7, .., Some(chain)) => (self.some_slots(chain)?, "growth: move completed"),

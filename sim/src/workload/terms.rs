@@ -1,6 +1,7 @@
 //! Orders with terms: keys, refunds of payments, holds, captures, voids and splits.
 
 mod cancellations;
+mod corrections;
 mod mistakes;
 mod sealing;
 
@@ -80,6 +81,9 @@ impl Workload {
     }
 
     fn refund_payment(&mut self, context: &mut Context) -> Option<Order> {
+        if context.scenario.last_rules >= 9 && self.prng.below(4) == 0 {
+            return self.correction(context);
+        }
         let Archive { paid, lost, .. } = &context.archive;
         let paid = match !lost.is_empty() && self.prng.below(2) == 0 {
             true => {

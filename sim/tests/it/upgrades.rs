@@ -3,7 +3,7 @@
 use std::num::NonZero;
 use std::time::Duration;
 
-use tributary_sim::scenario::Overrides;
+use tributary_sim::scenario::{Engine, Overrides};
 use tributary_sim::swarm::{Bounds, swarm};
 use tributary_types::OutcomeCode;
 
@@ -57,4 +57,14 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
 fn cancellations_race_their_payments() {
     let lines = ["cancel: stored", "cancel: too late", "cancel: stops a copy"];
     reach(&lines, 1..20, |_| Overrides { last_rules: Some(9), ..Overrides::default() });
+}
+
+#[test]
+fn old_programs_delay_version_9_until_they_are_upgraded() {
+    let raft = Overrides { growth: Some(true), charter: true, ..Overrides::default() };
+    let bft = Overrides { engine: Engine::Bft, chains: Some(2), ..Overrides::default() };
+    for given in [raft, bft] {
+        let given = Overrides { first_rules: Some(8), last_rules: Some(9), ..given };
+        reach(&["program upgraded", "old validator refuses"], 1..40, |_| given.clone());
+    }
 }

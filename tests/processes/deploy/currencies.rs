@@ -25,7 +25,8 @@ fn deploy_create_knows_iso_4217() {
     let site = Site::new();
     let mut alpha = site.machine("alpha");
     alpha.says("tributary deploy init alpha --address 10.20.1.10", 0, "");
-    let create = "tributary deploy create alpha.json --settlement-interval 2s --currency KWD --currency";
+    let create =
+        "tributary deploy create alpha.json --settlement-interval 2s --currency KWD --currency";
     alpha.says(&format!("{create} GPB"), 2, "did you mean GBP");
     assert!(!alpha.etc().join("ca").exists());
     alpha.says(&format!("{create} JPY:2"), 0, "warning: JPY (Japanese yen) has 0 decimals");

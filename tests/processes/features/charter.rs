@@ -102,7 +102,11 @@ fn the_example_of_the_page_works_and_each_class_needs_its_members() {
     charlie.resolves("placement add --purpose payroll --slots 7", &alpha);
     alpha.resolves("chain add --nodes 1", &bravo);
     alpha.says("chain add --nodes 1", 0, &["Chain 4 is active"]);
-    charlie.says("chain move --slots 0-9 --to 4", 0, &["4 active 10 0-9"]);
+    let to_weaker = "chain move --slots 0-9 --to 4";
+    bravo.says(to_weaker, 1, &["may tolerate fewer faults"]);
+    bravo.resolves(to_weaker, &charlie);
+    wait_until("the slots have moved", LIMIT, || bravo.json("operations list") == json!([]));
+    charlie.says("chain move --slots 5-9 --to 1", 0, &["4 active 5 0-4"]);
     alpha.says("validator add --chain 4", 1, NEEDS_TWO);
     let [governing, batch] = ["a", "b"].map(|name| alpha.new_key(name).1);
     alpha.says(&format!("institutions add delta --key {batch}"), 1, &["charter admit"]);
@@ -121,7 +125,7 @@ fn the_example_of_the_page_works_and_each_class_needs_its_members() {
     bravo.says(
         "charter log",
         0,
-        &["charlie Move the slots 0-9 to chain 4", "alpha, bravo Admit delta"],
+        &["bravo, charlie Move the slots 0-9 to chain 4", "alpha, bravo Admit delta"],
     );
     cluster.run(&["cluster", "renew"]);
     bravo.says("books", 0, &[]);

@@ -104,6 +104,7 @@ async fn the_cluster_changes_while_another_chain_is_down_and_then_gives_it_up() 
         cluster.json(&["validator", "list", "--chain", "1"])[0]["validator"] == 1
     });
 
+    cluster.says("status", 1, &["chains cancel 4 --lost"]);
     cluster.says("chain cancel 4", 1, &["give --lost"]);
     cluster.says("chain cancel 4 --lost", 0, &["Chain 4 is cancelled"]);
     earlier.event_cursor(None, None).await.unwrap();

@@ -76,6 +76,9 @@ fn a_cancellation_is_final(cluster: &Cluster, api: &Api, unsigned: &Value) {
     api.send("POST", "/v1/payments", &headers, &unsigned.to_string())
         .is(402, &json!({"outcome": "refused", "cause": "owner_signature_missing"}));
     api.pay("6", unsigned).has_problem(402, "registry_conflict");
+    let batch = json!([with(unsigned.clone(), &json!({"idempotency_key": "7"}))]).to_string();
+    let reply = api.send("POST", "/v1/payments", &headers[1..], &batch).is(207, &json!({}));
+    assert_eq!(reply.json["results"][0]["problem"]["cause"], "owner_signature_missing");
     // Without a key, the node compares each replay with its original.
     let line = format!("pay bob shop 0.30 --id {}", tributary_client::new_payment_id());
     cluster.says(&format!("{line} --final"), 1, &["registry_conflict"]);

@@ -109,8 +109,8 @@ fn every_view_shows_the_block(api: &Api, cluster: &Cluster) {
     assert_eq!(api.get("/v1/customers?search=ann").json["data"][0]["is_blocked"], true);
     assert!(api.browser().page("customers").contains("frozen, blocked"));
     cluster.says("accounts show ann", 0, &["frozen", "available 0.00 GBP"]);
-    for (command, exit) in [("accounts reopen ann", 1), ("accounts list", 0)] {
-        cluster.says(command, exit, &["frozen, blocked by a regulator"]);
+    for command in ["accounts reopen ann", "accounts list"] {
+        cluster.says(command, 0, &["frozen, blocked by a regulator"]);
     }
 }
 

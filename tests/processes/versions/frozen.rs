@@ -32,6 +32,8 @@ async fn a_channel_that_the_second_release_froze_thaws_and_its_backup_restores()
     cluster.open_market();
     mixed.released.run(cluster.path(), &["chain", "add"]);
     mixed.released.run(cluster.path(), &["chain", "drain", "1", "--into", "3"]);
+    fs::write(cluster.path().join(ADDED_NODE).join("uncut"), "").unwrap();
+    mixed.restart(&[ADDED_NODE]);
     // The relay stays that of release 0.2.
     mixed.upgrade(&["router-1", "shard-1", "hf-1"]);
     let orders = [1, 2].map(|it| SetRules { chain: ChainId::new(it), version: 8, limits: None });
@@ -50,7 +52,11 @@ async fn a_channel_that_the_second_release_froze_thaws_and_its_backup_restores()
 
     cluster.signal(ADDED_NODE, Signal::SIGSTOP);
     cluster.says("rules upgrade --skip-chain 2", 1, &["cannot be skipped"]);
-    cluster.says("rules upgrade --skip-chain 3", 0, &["Chain 2 changed", "Chain 3 keeps its rules"]);
+    cluster.says(
+        "rules upgrade --skip-chain 3",
+        0,
+        &["Chain 2 changed", "Chain 3 keeps its rules"],
+    );
     cluster.signal(ADDED_NODE, Signal::SIGCONT);
     thaw(cluster).await;
     cluster.says(&vault.line("create", "thawed"), 0, &[]);

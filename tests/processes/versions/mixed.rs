@@ -11,6 +11,7 @@
 //!                     upgraded   the next start is of today's version
 //!                     lost       the next start finds the disk lost, and begins with an empty one
 //!                     away       the next start waits until this file is gone
+//!                     uncut      the next start has the usual, rare checkpoints
 //! ```
 
 use std::fs;
@@ -88,6 +89,7 @@ if [ -e "$own/lost" ]; then
     rm -r "$own/data" "$own/lost"
     "$@" --create-data replacement || exit 1
 fi
+if [ -e "$own/uncut" ]; then exec "$@"; fi
 case "$role" in
     shard-node | hf-aggregator) exec "$@" {NODE_SETTINGS} ;;
     *) exec "$@" ;;

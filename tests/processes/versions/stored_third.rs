@@ -55,7 +55,8 @@ fn the_consortium_of_the_third_release_votes_for_the_newest_rules_while_it_pays(
     let mut pay = || {
         for programs in [&old, &today] {
             paid += 1;
-            programs.run(&alpha, &["pay", "dora", "shop", "0.01", "--key", &format!("load {paid}")]);
+            programs
+                .run(&alpha, &["pay", "dora", "shop", "0.01", "--key", &format!("load {paid}")]);
         }
     };
     std::thread::scope(|scope| {

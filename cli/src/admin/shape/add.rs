@@ -6,16 +6,18 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_client::{
-    AddedChain, ChainId, ChainStatus, Client, EngineKind, NewChain, PublicKey, ShapeChange,
-    ShapeView, ValidatorSet,
+    AddedChain, ChainId, ChainStatus, Client, EngineKind, NewChain, OperationError, OutcomeCode,
+    PublicKey, ShapeChange, ShapeView, ValidatorSet,
 };
+use tributary_ledger::rules_version::RULES_WITH_RECOVERY;
 use tributary_reports::progress;
 
 use super::drains::Drains;
 use super::engine::switch_added;
 use super::moves::{self, Wanted};
 use super::operator_orders::{
-    Options, check_first_use, not_started_here, order, read, upgrade_added_chains, watch,
+    CHAIN_WAIT, Options, check_first_use, not_started_here, order, read, upgrade_added_chains,
+    watch,
 };
 use crate::admin::machines::listing::{Listing, tidy_topology};
 use crate::admin::machines::moves::{key_of, node_for};
@@ -282,10 +284,14 @@ async fn wait_until_active(
     Ok(())
 }
 
-pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
+pub async fn cancel(client: &Client, root: &Path, id: ChainId, is_lost: bool) -> Result<()> {
     match status_of(client, id).await? {
         None => bail!("no chain {id} was added"),
-        Some(ChainStatus::Active) => bail!("chain {id} is active: `chains drain {id}` empties it"),
+        Some(ChainStatus::Active) if is_lost => give_up(client, root, id).await?,
+        Some(ChainStatus::Active) => bail!(
+            "chain {id} is active: `chains drain {id}` empties it. If it has lost its quorum and \
+             never had accounts, give --lost"
+        ),
         Some(ChainStatus::Cancelled) => {}
         Some(_) => order(client, root, ShapeChange::CancelChain(id)).await?,
     }
@@ -294,6 +300,37 @@ pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
     }
     tidy_topology(client, root).await?;
     tell(&format!("Chain {id} is cancelled. It never had money, and its nodes are not needed."));
+    Ok(())
+}
+
+async fn give_up(client: &Client, root: &Path, id: ChainId) -> Result<()> {
+    let rules = client.admin().rules_where(|it| it == client.genesis().hf_chain()).await?;
+    ensure!(
+        rules.iter().all(|it| it.value.version >= RULES_WITH_RECOVERY),
+        "that needs protocol version {RULES_WITH_RECOVERY}: run `tributary rules upgrade --skip-chain {id}`"
+    );
+    let answer = client.with_deadline(CHAIN_WAIT).admin().validators(id).await;
+    ensure!(answer.is_err(), "chain {id} still answers, so it is not lost");
+    if let Err(error) = order(client, root, ShapeChange::CancelChain(id)).await {
+        match error.downcast_ref::<OperationError>().and_then(OperationError::code) {
+            Some(OutcomeCode::RegistryConflict) => bail!(
+                "chain {id} has had accounts, or was added before protocol version 9 and may have had \
+                 some: bring back its quorum, or restore the cluster"
+            ),
+            Some(OutcomeCode::StatusConflict) => bail!(
+                "another chain has older rules, or slots are on their way: finish `rules upgrade \
+                 --skip-chain {id}`, and pause all moves"
+            ),
+            _ => return Err(error),
+        }
+    }
+    client.admin().prove_shape().await?;
+    if let Err(error) = client.admin().wait_until_announced().await {
+        tell(&format!("warning: not every chain has learnt of it yet: {error}"));
+    }
+    tell(
+        "Delete what is left of its data. Restart routers, relays and clients of release 0.3 or earlier.",
+    );
     Ok(())
 }
 

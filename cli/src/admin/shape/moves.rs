@@ -299,11 +299,14 @@ pub async fn wait_until_moved(client: &Client, root: &Path, awaited: &[SlotRange
 
 async fn wait_until_empty(client: &Client, chain: ChainId) -> Result<()> {
     watch(async || {
-        let owners = future_table(&read(client).await?.value)?.user_chains();
+        let shape = read(client).await?.value;
+        let (owners, chains) = (future_table(&shape)?.user_chains(), user_chains(client, &shape));
+        // A chain that was given up may never have acknowledged a greeting.
+        let is_cancelled = |peer| chains.contains(&(peer, ChainStatus::Cancelled));
         ensure!(!owners.contains(&chain), "another order gives slots to chain {chain}");
         let books = client.admin().books_of(chain).await?;
         let is_empty = books.assets.iter().all(|it| it.users.is_zero() && it.proxies.is_zero())
-            && books.channels.iter().all(|it| it.sent == it.acknowledged);
+            && books.channels.iter().all(|it| it.sent == it.acknowledged || is_cancelled(it.peer));
         Ok((!is_empty).then(|| format!("Chain {chain} still has money or messages to send.")))
     })
     .await?;

@@ -90,13 +90,14 @@ async fn change(client: &Client, root: &Path, command: OperationsCommand) -> Res
     let shape = read(client).await?.value;
     let open = shape.moves.iter().find(|open| open.number == number).cloned();
     let others = "`chains cancel` ends a join, and `validators abort` a change of validators";
-    let Move { ranges, .. } =
+    let Move { ranges, accounts_per_second: present_rate, .. } =
         open.with_context(|| format!("no move {number} is under way; {others}"))?;
     if matches!(change, ShapeChange::AbortMove(_)) {
         // The drain may have been ordered from another directory.
         Drains::read(root).note(emptied(&shape.routes, &future_table(&shape)?));
     }
-    if let Some(accounts_per_second) = rate {
+    // A resolution allows the new rate only once, so a repeated command must go on to the resumption.
+    if let Some(accounts_per_second) = rate.filter(|it| *it != present_rate) {
         order(client, root, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second }))
             .await?;
     }

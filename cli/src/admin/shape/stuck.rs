@@ -143,7 +143,8 @@ pub async fn why_never(
                 ),
                 None if declines < DECLINES_AS_FULL_MAX => return Ok(None),
                 None => "The receiving chain has no room for more accounts, keys or holds. \
-                         `tributary status` names its full limit."
+                         `tributary status` names its full limit. If it names none, and the chain is \
+                         new, run `tributary rules upgrade`."
                     .to_owned(),
             })
         }

@@ -10,7 +10,8 @@ use clap::Args;
 use thiserror::Error;
 use tributary_client::{AdminAction, Client, OperationError, OutcomeCode, operation};
 use tributary_reports::charter::ballots::{
-    ALONE, OWN_RESOLUTION_LASTS, WEAKER, check_voter, draft, needed_for, needed_if_weaker, vote, voters,
+    ALONE, OWN_RESOLUTION_LASTS, WEAKER, check_voter, draft, needed_for, needed_if_weaker, vote,
+    voters,
 };
 use tributary_reports::charter::words;
 use tributary_service::keys::Signer;

@@ -6,19 +6,24 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use tributary_client::{
-    AccountId, Client, OutcomeCode, PayError, Payment, PaymentDraft, PaymentId, Request,
+    AccountId, AccountName, Client, OutcomeCode, PayError, Payment, PaymentDraft, PaymentId,
+    Request,
 };
 use tributary_reports::currency;
 
 use super::wind_down::append;
 use crate::exit::{OutcomeUnknown, tell};
 
-pub async fn run(client: &Client, journal: &Path, id: PaymentId) -> Result<()> {
+pub async fn run(client: &Client, name: AccountName, journal: &Path, id: PaymentId) -> Result<()> {
     let (file, start) = (journal.display(), format!("{id},"));
     let text = std::fs::read_to_string(journal).with_context(|| format!("cannot read {file}"))?;
     let lines: Vec<_> = text.lines().filter_map(|it| it.strip_prefix(start.as_str())).collect();
     let account = lines.iter().find_map(|it| it.split(',').next()?.parse::<AccountId>().ok());
     let account = account.with_context(|| format!("{file} has no pay-out {id}"))?;
+    // Any other `redeem` may be a withdrawal, whose plain return has left no sum.
+    let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
+    let leaver = super::departure(view.charter.as_ref(), name)?.institution;
+    ensure!(account.institution() == leaver, "{id} is no pay-out of {name}");
     let proof = client.proved_redeem(account, id).await?;
     let proof = proof.with_context(|| format!("the ledger has no committed pay-out {id}"))?;
     let Payment { credit: issuer, amount, asset, .. } = proof.record.parse()?;

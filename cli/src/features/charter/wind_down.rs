@@ -13,8 +13,8 @@ use serde_json::json;
 use tributary_chain::operation::OpenMerchant;
 use tributary_client::{
     AccountId, AccountName, AccountStatus, Action, Amount, AssetId, Balance, Client, FloatPolicy,
-    Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment, PaymentDraft, Request, SetFloat,
-    operation, status_change, wall_clock,
+    Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment, PaymentDraft, Request,
+    SetFloat, operation, status_change, wall_clock,
 };
 use tributary_reports::currency;
 use tributary_routing::placement::place;
@@ -201,15 +201,20 @@ async fn prepare_seizures(
     });
     let assets: BTreeSet<_> = lacking.map(|it| it.asset).collect();
     for asset in assets {
-        let name: AccountName = format!("seized-{}", currency(client, asset)).to_lowercase().parse()?;
+        let name: AccountName =
+            format!("seized-{}", currency(client, asset)).to_lowercase().parse()?;
         let (class, float) = (AccountClass::Hf, FloatPolicy::default());
         let slot = place(&[], leaver, asset, class, &name, wall_clock());
         let account = AccountId::named(class, leaver, &name, slot);
         let open = Action::OpenMerchant(OpenMerchant { account, name, asset, float });
         match client.admin().apply(operation(open)).await {
-            Ok(()) => tell(&format!("A regulator can seize blocked money to {leaver_name}/{name}.")),
+            Ok(()) => {
+                tell(&format!("A regulator can seize blocked money to {leaver_name}/{name}."))
+            }
             Err(error) if is_unauthorized(&error) => {
-                tell("No merchant can receive a seizure: repeat the command after `rules upgrade`.");
+                tell(
+                    "No merchant can receive a seizure: repeat the command after `rules upgrade`.",
+                );
             }
             Err(error) => tell(&format!("warning: {leaver_name}/{name} was not opened: {error}")),
         }
@@ -226,7 +231,10 @@ async fn token_issuers(
     for scheme in client.clearing().schemes().await? {
         let is_due = all.iter().any(|it| it.asset == scheme.asset.id && !it.free.is_zero());
         if let Some(issuer) = scheme.backing.issuer().filter(|_| is_due) {
-            tell(&format!("{} is a token, so its issuer owes what is redeemed.", scheme.asset.code));
+            tell(&format!(
+                "{} is a token, so its issuer owes what is redeemed.",
+                scheme.asset.code
+            ));
             issuers.insert(scheme.asset.id, issuer);
         }
     }
@@ -280,7 +288,7 @@ async fn pay_out(
     append(journal, &outcomes)
 }
 
-fn append(journal: &Path, lines: &str) -> io::Result<()> {
+pub(super) fn append(journal: &Path, lines: &str) -> io::Result<()> {
     let mut file = File::options().create(true).append(true).open(journal)?;
     if file.metadata()?.len() == 0 {
         file.write_all(b"payment,account,amount,currency,status\n")?;

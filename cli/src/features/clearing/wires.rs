@@ -3,7 +3,9 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
-use tributary_client::{AmountText, BankTotals, ClearingEvent, TimeMs, WindowError, Wire, WireKey, WirePurpose};
+use tributary_client::{
+    AmountText, BankTotals, ClearingEvent, TimeMs, WindowError, Wire, WireKey, WirePurpose,
+};
 use tributary_reports::clearing::{event_words, wire_words};
 
 use super::context::{ClearingContext, amount_in};

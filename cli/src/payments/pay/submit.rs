@@ -123,7 +123,12 @@ impl Submission<'_> {
     }
 }
 
-async fn send(client: &Client, request: &Request, options: &SubmitOptions, deadline: Instant) -> Result<Done, PayError> {
+async fn send(
+    client: &Client,
+    request: &Request,
+    options: &SubmitOptions,
+    deadline: Instant,
+) -> Result<Done, PayError> {
     if options.wants_final {
         return Box::pin(client.send_final(request)).await;
     }

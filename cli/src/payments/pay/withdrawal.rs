@@ -7,12 +7,14 @@ use anyhow::{Context as _, Result, anyhow};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use tributary_client::{AccountId, AccountStatus, AmountText, AskError, Client, OutcomeCode, PayError, reference_of};
+use tributary_client::{
+    AccountId, AccountStatus, AmountText, AskError, Client, OutcomeCode, PayError, reference_of,
+};
 use tributary_reports::party_word;
 use tributary_reports::texts::{self, SentTexts};
 use tributary_reports::withdrawals::{
-    PLANNED_AGAIN, Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId, WithdrawalRequest,
-    WithdrawalState, Withdrawals, recall_advice,
+    PLANNED_AGAIN, Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId,
+    WithdrawalRequest, WithdrawalState, Withdrawals, recall_advice,
 };
 
 use crate::accounts::names::{Found, HurriedLabels, Name, find_customer, find_merchant};

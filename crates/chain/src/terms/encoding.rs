@@ -46,16 +46,15 @@ impl Decode for Terms {
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let form = u8::decode(reader)?;
-        let key =
-            match form & !FLAGS {
-                NO_KEY => None,
-                KEY => Some(CallerKey::decode(reader)?),
-                KEY_AND_ALIAS => {
-                    let key = CallerKey::decode(reader)?;
-                    Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
-                }
-                _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
-            };
+        let key = match form & !FLAGS {
+            NO_KEY => None,
+            KEY => Some(CallerKey::decode(reader)?),
+            KEY_AND_ALIAS => {
+                let key = CallerKey::decode(reader)?;
+                Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
+            }
+            _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
+        };
         let purpose = Purpose::decode(reader)?;
         let document = (form & WITH_DOCUMENT != 0).then(|| Decode::decode(reader)).transpose()?;
         let joint_signature =

@@ -106,6 +106,8 @@ pub fn action() -> impl Strategy<Value = Action> {
         set_float.prop_map(Action::SetFloat),
         registry_change().prop_map(Action::Register),
         record_action(),
+        any::<u64>().prop_map(crate::sample::set_settlement),
+        Just(crate::sample::stated_nodes()),
         Just(crate::sample::topology_change()),
         prop::sample::select(crate::sample::compliance_actions()),
     ]
@@ -186,14 +188,8 @@ fn terms() -> BoxedStrategy<Terms> {
     let joint = prop::option::of(joint.boxed());
     let rest = (prop::option::of(amount()), joint.clone(), any::<Option<u16>>());
     (prop::option::of(key), purpose, prop::option::of(document()), joint, rest)
-        .prop_map(|(key, purpose, document, joint_signature, (fee_max, approval, cancellation))| Terms {
-            key,
-            purpose,
-            document,
-            joint_signature,
-            fee_max,
-            approval,
-            cancellation,
+        .prop_map(|(key, purpose, document, joint_signature, (fee_max, approval, cancellation))| {
+            Terms { key, purpose, document, joint_signature, fee_max, approval, cancellation }
         })
         .boxed()
 }

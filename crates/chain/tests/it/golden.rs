@@ -160,6 +160,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::ChangeClearing(_) => "action change clearing",
         Action::Clear(_) => "action clear",
         Action::ChangeTopology(_) => "action change topology",
+        Action::StateNodes(_) => "action state nodes",
         Action::AnswerDocument(_) => "action answer document",
         Action::ChangeSigners(_) => "action change signers",
         Action::ChangeShape(_) => "action change shape",

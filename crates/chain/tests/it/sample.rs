@@ -135,12 +135,17 @@ pub fn actions() -> Vec<Action> {
         new_token(),
         cover(),
         topology_change(),
+        stated_nodes(),
         set_settlement(2_000),
     ]
 }
 
 pub fn set_settlement(interval_ms: u64) -> Action {
     Action::SetSettlement(SetSettlement { chain: ChainId::new(2), interval_ms })
+}
+
+pub fn stated_nodes() -> Action {
+    Action::StateNodes(vec![(signing_key(1).public(), "delta-shard".parse().unwrap())])
 }
 
 pub fn topology_change() -> Action {

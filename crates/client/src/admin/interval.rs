@@ -21,7 +21,9 @@ impl Admin<'_> {
             _ => None,
         });
         match answer.await {
-            Err(AskError::Refused(_)) => Ok(self.client.genesis().parameters.settlement_interval_ms),
+            Err(AskError::Refused(_)) => {
+                Ok(self.client.genesis().parameters.settlement_interval_ms)
+            }
             answer => Ok(answer?.value),
         }
     }
@@ -30,7 +32,10 @@ impl Admin<'_> {
     ///
     /// # Errors
     /// [`RulesError`] if a chain does not answer, or has rules before version 9.
-    pub async fn orders_for_settlement(self, interval_ms: u64) -> Result<Vec<SetSettlement>, RulesError> {
+    pub async fn orders_for_settlement(
+        self,
+        interval_ms: u64,
+    ) -> Result<Vec<SetSettlement>, RulesError> {
         let mut orders = Vec::new();
         for AsOf { chain, value, .. } in self.rules().await? {
             let set = SetSettlement { chain, interval_ms };
@@ -49,7 +54,10 @@ impl Admin<'_> {
     ///
     /// # Errors
     /// [`RulesError::Operation`] for the first that fails. Those before it stay in force.
-    pub async fn order_settlement(self, orders: &[SetSettlement]) -> Result<Vec<RulesChanged>, RulesError> {
+    pub async fn order_settlement(
+        self,
+        orders: &[SetSettlement],
+    ) -> Result<Vec<RulesChanged>, RulesError> {
         let mut changed = Vec::new();
         for set in orders {
             let operation = operation(Action::SetSettlement(*set));

@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout_at};
 use tributary_chain::terms::{self, CallerKey, PaymentTerms, Terms};
 use tributary_decisions::key_aliases::{self, SINGLE_READS_MAX};
 use tributary_ledger::KeyScope;
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{Canonical, decode, encode};
@@ -23,7 +24,13 @@ impl Client {
         request: &[u8],
         deadline: Instant,
     ) -> Option<Attempt> {
-        let mut request = decode(request).ok()?;
+        let mut request: RouterRequest = decode(request).ok()?;
+        if let RouterRequest::Operate(all) = &request
+            && all.0.iter().any(|it| it.action.rules_to_decode() > RULES_OF_THIRD_RELEASE)
+        {
+            let reason = "the router does not know version 9 of the rules: upgrade it first";
+            return Some(Attempt::Reply(RouterReply::Error(RouterError::Refused(reason.into()))));
+        }
         if let Some(reason) = reason_to_upgrade(&request) {
             return Some(Attempt::Reply(RouterReply::Error(RouterError::Refused(
                 reason.to_owned(),

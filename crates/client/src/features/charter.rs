@@ -2,6 +2,8 @@
 //!
 //! Once a resolution has passed, send its action by the usual call, such as [`Admin::apply`].
 
+mod quorums;
+
 use tributary_chain::Action;
 use tributary_chain::charter::Charter;
 use tributary_chain::resolution::Ballot;
@@ -28,7 +30,9 @@ impl Admin<'_> {
                 return Ok(all);
             }
             after = last;
-            all.value.proposals.extend(self.governance_page(chain, query(after)).await?.value.proposals);
+            all.value
+                .proposals
+                .extend(self.governance_page(chain, query(after)).await?.value.proposals);
         }
     }
 
@@ -46,7 +50,8 @@ impl Admin<'_> {
     /// # Errors
     /// [`AskError`] if the chain does not answer.
     pub async fn acts(self, chain: ChainId) -> Result<Vec<Act>, AskError> {
-        let after = if self.lists_newer_actions(chain).await? { Query::AllActs } else { Query::Acts };
+        let after =
+            if self.lists_newer_actions(chain).await? { Query::AllActs } else { Query::Acts };
         let mut all = Vec::new();
         loop {
             let query = after(all.len() as u64);

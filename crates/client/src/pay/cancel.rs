@@ -92,7 +92,8 @@ impl Client {
             match outcome_of_payment(answer) {
                 Ok(outcome) => *result = Ok(outcome),
                 Err(reason) => {
-                    if let Err(ItemFailure { error: ItemError::Unanswered { last, .. }, .. }) = result
+                    if let Err(ItemFailure { error: ItemError::Unanswered { last, .. }, .. }) =
+                        result
                     {
                         *last = format!("{last}; {reason}");
                     }

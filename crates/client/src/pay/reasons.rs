@@ -106,6 +106,14 @@ pub(crate) fn reason(id: PaymentId, receipt: &Receipt) -> String {
         Detail::LongestMs(limit) => {
             format!("{}: the limit is {}", receipt.code.reason(), period(limit / 1_000))
         }
+        Detail::None
+            if receipt.code == OutcomeCode::RegistryConflict && !receipt.detail.is_zero() =>
+        {
+            format!(
+                "chain {} would lose its quorum without that member: use `validators replace` first",
+                receipt.detail
+            )
+        }
         _ => receipt.code.reason().to_owned(),
     }
 }

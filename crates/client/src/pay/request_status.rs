@@ -61,7 +61,8 @@ impl Client {
                     is_refused_unchecked(code)
                         || code == OutcomeCode::RegistryConflict && request.terms().key.is_some()
                 };
-                let own = answer.found.filter(|it| !(can_execute && may_be_foreign(it.receipt.code)));
+                let own =
+                    answer.found.filter(|it| !(can_execute && may_be_foreign(it.receipt.code)));
                 let mut candidates = vec![(payment.id, answer.chain, own)];
                 if let Some(key) = request.terms().key
                     && let Some(kept) = client.kept_key(Key(key), sent.debit, sent.credit).await?

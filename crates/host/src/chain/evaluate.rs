@@ -4,9 +4,12 @@ use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_ledger::{Ledger, MerchantView};
+use tributary_types::PaymentId;
 use tributary_wire::RefusalCause;
 use tributary_wire::node::NodeError;
-use tributary_wire::query::{AnswerValue, Chains, MerchantProfile, PAGE_ENTRIES_MAX, Query};
+use tributary_wire::query::{
+    AnswerValue, Chains, MerchantProfile, PAGE_ENTRIES_MAX, PaymentFound, Query,
+};
 
 use super::input::{AsOf, Found, StateRead};
 use super::proof::ProofCapture;
@@ -75,12 +78,19 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
             let answer = ledger.read_compliance((*reader).into(), query);
             Found::State(Box::new(AnswerValue::Compliance(Box::new(answer))))
         }
-        StateRead::Payment(id) => Found::Payment(ledger.payment(id).map(|known| known.position)),
+        StateRead::Payment(id) => find_payment(ledger, *id),
         StateRead::LastEntry(account) => Found::LastEntry(ledger.last_position(account)),
         StateRead::Proof(account) => Found::Proof(ProofCapture::of(ledger, account).map(Box::new)),
         StateRead::RoutesProof => Found::RoutesProof(ProofCapture::of_routes(ledger).map(Box::new)),
     };
     Ok((as_of, found))
+}
+
+fn find_payment(ledger: &Ledger, id: PaymentId) -> Found {
+    let Some((fee, receipt, position, time)) = ledger.reserved_fee(id) else {
+        return Found::Payment(ledger.payment(&id).map(|known| known.position));
+    };
+    Found::ReservedFee(Box::new(PaymentFound { payment: Some(fee), receipt, position, time }))
 }
 
 fn capture<T>(ledger: &Ledger, parts: Option<T>) -> Option<Box<ProofCapture<T>>> {
@@ -183,10 +193,13 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
         Query::StuckSlots(slots) => AnswerValue::StuckSlots(ledger.stuck_slots(*slots)),
         Query::Validators => AnswerValue::Validators(Box::new(ledger.validators_view())),
+        Query::Needed(action) => AnswerValue::Needed(ledger.needed(action).map(Box::new)),
         Query::Governance(after) => {
             AnswerValue::Governance(Box::new(ledger.governance_for(RULES_OF_THIRD_RELEASE, *after)))
         }
-        Query::WholeGovernance(after) => AnswerValue::Governance(Box::new(ledger.governance(*after))),
+        Query::WholeGovernance(after) => {
+            AnswerValue::Governance(Box::new(ledger.governance(*after)))
+        }
         Query::Acts(skip) => AnswerValue::Acts(ledger.acts_for(RULES_OF_THIRD_RELEASE, *skip)),
         Query::AllActs(skipped) => AnswerValue::Acts(ledger.acts(*skipped)),
         Query::Epochs => AnswerValue::Epochs(Box::new(ledger.epochs_view())),
@@ -197,6 +210,9 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::AllChannels => AnswerValue::Channels(ledger.channel_status()),
         Query::Settlement => AnswerValue::Settlement(ledger.settlement_status()),
         Query::Rules => AnswerValue::Rules(ledger.rules()),
+        Query::SettlementInterval => {
+            AnswerValue::SettlementInterval(ledger.settlement_interval_ms())
+        }
         Query::Hold(payer, id) => AnswerValue::Hold(ledger.hold(*payer, *id)),
         Query::Holds { account, after } => {
             AnswerValue::Holds(ledger.holds_of(*account, *after, PAGE_ENTRIES_MAX as usize))

@@ -59,7 +59,11 @@ impl PeerNetwork {
     /// Lists the archives of the validators that the topology has at each call.
     pub fn archives(&self) -> impl Fn() -> Vec<PeerArchive> + Send + Sync + use<> {
         let (chain, links) = (self.chain, self.links.clone());
-        let archive = move |(validator, link): (&u16, &PeerLink)| PeerArchive { validator: *validator, chain, link: link.clone() };
+        let archive = move |(validator, link): (&u16, &PeerLink)| PeerArchive {
+            validator: *validator,
+            chain,
+            link: link.clone(),
+        };
         move || links.borrow().iter().flatten().map(archive).collect()
     }
 

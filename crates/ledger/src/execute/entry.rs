@@ -108,6 +108,12 @@ impl Ledger {
         fingerprint: Fingerprint,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
+        if let Purpose::Refund(refund) = purpose
+            && self.core.rules.version.has_corrections
+            && matches!(context.payment.kind, PaymentKind::Issue | PaymentKind::Redeem)
+        {
+            return self.correct(block, context, refund, is_proved);
+        }
         self.check_purpose(context, purpose)?;
         let core = &mut self.core;
         match purpose {

@@ -46,7 +46,10 @@ impl Core {
         }
         let check_sponsored = |account, class| {
             check_account(rules, account, class)?;
-            if action.opening().is_some() || matches!(action, Action::OpenMerchant(_)) {
+            // A successor may open a merchant, which only a seizure can reach.
+            if action.opening().is_some()
+                || matches!(action, Action::OpenMerchant(_)) && !rules.version.frees_leavers
+            {
                 self.check_sponsor(institution, account)
             } else {
                 self.check_sponsor_or_successor(institution, account)
@@ -85,7 +88,8 @@ impl Core {
     /// The charter's notice raises an added chain only to version 8. Any member may take it to 9
     /// before its first accounts. It then takes those only once the HF chain has that version too.
     fn may_raise_new_chain(&self, member: InstitutionId, action: &Action) -> bool {
-        let (Action::SetRules(set), Some(charter)) = (action, &self.governance.get().charter) else {
+        let (Action::SetRules(set), Some(charter)) = (action, &self.governance.get().charter)
+        else {
             return false;
         };
         (set.version, set.limits) == (RULES_WITH_GREETINGS, None)

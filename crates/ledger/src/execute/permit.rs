@@ -41,8 +41,8 @@ pub(crate) enum Plan<'a> {
     Split(&'a PaymentContext<'a>, Legs<'a>),
     /// Names the payee's chain, if that is another one.
     Exchange(&'a PaymentContext<'a>, Legs<'a>, Option<ChainId>),
-    /// The oldest refund or payout in the queue of the proxy in that row.
-    Queued(&'a Payment, u32),
+    /// The oldest refund or payout in the queue of the proxy in that row, and the most that it may take.
+    Queued(&'a Payment, u32, Option<Amount>),
     /// A transfer from that chain, or the last leg of that payer's exchange.
     Incoming(&'a Payment, ChainId, Option<AccountId>),
 }
@@ -126,7 +126,7 @@ impl UserChain {
                 (it.payment, Some(it))
             }
             Hold(it, _) | Split(it, _) | Exchange(it, ..) => (it.payment, Some(it)),
-            Queued(payment, _) | Incoming(payment, ..) => (payment, None),
+            Queued(payment, ..) | Incoming(payment, ..) => (payment, None),
         };
         let mut leg_rows = Vec::new();
         let (payer, payee) = self.find_rows(core, plan, payment, &mut leg_rows)?;
@@ -188,7 +188,7 @@ impl UserChain {
                 Ok((Row::Account(payer), Row::Account(payee)))
             }
             Plan::FromMerchant(it) => from_proxy(it.row_hints),
-            Plan::Queued(_, proxy) => from_proxy(RowHints { debit: Some(proxy), credit: None }),
+            Plan::Queued(_, proxy, _) => from_proxy(RowHints { debit: Some(proxy), credit: None }),
             Plan::Outgoing(it, peer) => {
                 let payer = accounts.debit_row(payment.debit, it.row_hints.debit)?;
                 let control = control(peer)?;
@@ -267,7 +267,7 @@ impl UserChain {
             Exchange(it, legs, _) => {
                 self.exchange_policies(TOKEN, core, block, it, input(legs.all))
             }
-            Queued(payment, _) => self.queued_refund_policies(TOKEN, core, time, payment, payee),
+            Queued(payment, ..) => self.queued_refund_policies(TOKEN, core, time, payment, payee),
             Incoming(payment, _, None) => self.payee_policies(TOKEN, core, time, payment, payee),
             Incoming(leg, _, Some(payer)) => {
                 self.exchange_payee_policies(TOKEN, core, time, (payer, leg), payee)
@@ -290,7 +290,8 @@ impl UserChain {
             Plan::Hold(_, until) => Ok(Booking::Hold(until)),
             Plan::Split(_, legs) => Ok(Booking::Split(legs)),
             Plan::Exchange(_, legs, peer) => Ok(Booking::Exchange(legs, peer)),
-            Plan::FromMerchant(_) if self.must_queue(payer.number(), amount) => {
+            Plan::Queued(.., Some(budget)) if budget < amount => Err(Refusal::insufficient(budget)),
+            Plan::FromMerchant(_) if self.must_queue(core, payer.number(), amount) => {
                 ensure(self.can_queue(core, payer.number()), OutcomeCode::TooManyWaiting)?;
                 Ok(Booking::Queue)
             }

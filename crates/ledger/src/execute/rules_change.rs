@@ -43,6 +43,12 @@ impl Ledger {
         }
     }
 
+    /// The version with which another chain has greeted this one, or 0.
+    #[must_use]
+    pub fn peer_rules(&self, chain: tributary_types::ChainId) -> u32 {
+        self.core.peer_rules(chain)
+    }
+
     /// The version of [`Ledger::rules`], without counting anything.
     #[must_use]
     pub const fn rules_version(&self) -> u64 {
@@ -71,8 +77,16 @@ impl Core {
             if set.version > state.version {
                 (state.version, state.since) = (set.version, block.height);
             }
+            let had_recalls = self.rules.version.has_recalls;
             let had_sealed_pages = self.rules.version.has_sealed_pages;
+            let knew_used_chains = self.rules.version.cancels_lost_chains;
             self.rules.set_state(state);
+            if self.rules.version.cancels_lost_chains && !knew_used_chains {
+                self.find_used_chains();
+            }
+            if self.rules.version.has_recalls && !had_recalls {
+                self.begin_recalls();
+            }
             if self.rules.version.has_sealed_pages && !had_sealed_pages {
                 self.begin_sealing(block);
             }

@@ -12,8 +12,10 @@
 
 mod ballots;
 mod changes;
+mod consortium;
 mod inactive;
 mod log;
+mod quorums;
 mod standing;
 
 use std::ops::Range;
@@ -25,6 +27,7 @@ use tributary_chain::resolution::{AdminAction, Resolution};
 use tributary_types::{ChainId, Encode, Hash, InstitutionId, PublicKey, TimeMs, canonical};
 
 pub(crate) use self::changes::CharterNotice;
+pub(crate) use self::consortium::{Consortium, ConsortiumNotice};
 pub use self::inactive::Inventory;
 pub use self::log::Act;
 pub(crate) use self::log::ActLog;
@@ -147,6 +150,12 @@ impl Ledger {
     #[must_use]
     pub const fn charter(&self) -> Option<&Charter> {
         self.core.governance.get().charter.as_ref()
+    }
+
+    /// As [`GovernanceView::needed_for`], but it also knows whether a move goes to a weaker chain.
+    #[must_use]
+    pub fn needed(&self, action: &AdminAction) -> Option<Needed> {
+        self.core.needed(action)
     }
 
     /// The proposals that have not ended at this time, used ones included.

@@ -73,7 +73,7 @@ pub(crate) struct Compliance {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InForce {
     /// From the first notice on. Relays of release 0.1 cannot carry one.
-    has_begun: bool,
+    pub(crate) has_begun: bool,
     /// Ascending by id.
     policies: Vec<ReleasedPolicy>,
     /// Ascending by name.
@@ -114,7 +114,16 @@ impl Default for Compliance {
         let (versions, releases, profiles, profile_hints, orders, restrictions, charges) =
             Default::default();
         let in_force = Hashed::new(InForce::default());
-        Self { in_force, versions, releases, profiles, profile_hints, orders, restrictions, charges }
+        Self {
+            in_force,
+            versions,
+            releases,
+            profiles,
+            profile_hints,
+            orders,
+            restrictions,
+            charges,
+        }
     }
 }
 
@@ -127,7 +136,7 @@ impl Compliance {
 
 impl Optional for InForce {
     fn is_absent(&self) -> bool {
-        !self.has_begun
+        !self.has_begun && self.unannounced.is_empty()
     }
 }
 

@@ -153,13 +153,25 @@ impl HfChain {
     }
 
     /// Grants as much as the merchant can pay. The outbox must have room for a reply.
-    pub(super) fn send_fund(&mut self, core: &mut Core, to: ChainId, number: u32, requested: Amount) {
+    pub(super) fn send_fund(
+        &mut self,
+        core: &mut Core,
+        to: ChainId,
+        number: u32,
+        requested: Amount,
+    ) {
         let granted = self.grant(core, to, number, requested);
         let Merchant { id: account, asset, .. } = *self.merchants.row(number);
         core.channels.send(to, Message::Fund(Fund { account, asset, requested, granted }));
     }
 
-    pub(super) fn grantable(&self, core: &Core, to: ChainId, number: u32, requested: Amount) -> Amount {
+    pub(super) fn grantable(
+        &self,
+        core: &Core,
+        to: ChainId,
+        number: u32,
+        requested: Amount,
+    ) -> Amount {
         let merchant = self.merchants.row(number);
         let sent = merchant.chain(to).map_or(Amount::ZERO, |chain| chain.funds_sent);
         let room = Amount::new(PROXY_TOTAL_MAX).checked_sub(sent).unwrap_or_default();

@@ -24,6 +24,10 @@ impl Default for StoredTopology {
 }
 
 impl StoredTopology {
+    pub(crate) const fn get(&self) -> &LedgerTopology {
+        self.value.get()
+    }
+
     /// # Errors
     /// [`Refusal`]. Then nothing is changed.
     pub(crate) fn change(&mut self, core: &Core, change: &TopologyChange) -> Result<(), Refusal> {

@@ -100,18 +100,23 @@ impl Ledger {
         Ok(())
     }
 
-    /// Rules without returns answer one with the final `kind_mismatch`, and check its slot first only
+    /// Rules without returns or corrections answer one with the final `kind_mismatch`, and check its slot first only
     /// once slots have moved. The account's own chain may have newer rules, and pay a retry.
     fn has_misrouted_return(&self, batch: &Batch) -> bool {
         let core = &self.core;
-        if core.rules.version.has_returns || core.shape.has_moves() {
+        if core.rules.version.has_corrections || core.shape.has_moves() {
             return false;
         }
         let refunds =
             batch.terms.iter().filter(|it| matches!(it.terms.purpose, Purpose::Refund(_)));
-        refunds
-            .filter_map(|it| batch.payments.get(it.payment as usize)?.parse().ok())
-            .any(|it| it.kind == PaymentKind::Transfer && core.check_slot(it.debit).is_err())
+        refunds.filter_map(|it| batch.payments.get(it.payment as usize)?.parse().ok()).any(|it| {
+            match it.kind {
+                PaymentKind::Transfer if core.rules.version.has_returns => false,
+                PaymentKind::Transfer | PaymentKind::Redeem => core.check_slot(it.debit).is_err(),
+                PaymentKind::Issue => core.check_slot(it.credit).is_err(),
+                _ => false,
+            }
+        })
     }
 
     /// An older program stops at a block that it cannot decode. So until the rules are upgraded,
@@ -145,6 +150,11 @@ impl Ledger {
         let (chain, version) = (self.chain(), self.core.rules.state.get().version);
         if !batch.terms.is_empty() && !self.core.rules.version.has_terms {
             return Err(AdmissionError::OldRules { chain, version });
+        }
+        if !self.core.rules.version.has_cancellations
+            && batch.terms.iter().any(|it| it.terms.cancellation.is_some())
+        {
+            return Err(AdmissionError::NeedsRules { chain, needed: 9 });
         }
         if !self.core.rules.version.has_key_aliases
             && batch.terms.iter().any(|entry| entry.terms.has_key_alias())

@@ -3,6 +3,7 @@
 //! The balances go to the control account. The accounts leave with the rows of every table that
 //! moves with a slot: their holds, refunded sums and keys. From version 8 of the rules on, the chain
 //! first sends a [`copy`](super::copy) of what would not fit, and many holds follow in later blocks.
+//! From version 9 on, so do many profiles.
 //!
 //! Transfers and refunds that are not final must end here. So the chain postpones new ones of the
 //! group and waits for the open ones. After [`WAIT_MS_MAX`] it declines, and the group stays.
@@ -34,7 +35,7 @@ const PAUSE_MS: u64 = 1_000;
 
 /// The rows of a group that are in the giver's tables.
 struct Rest {
-    /// Without the holds. Like them, they are counted only until there are too many.
+    /// Without the holds, and the profiles that follow. All are counted only until there are too many.
     rows: usize,
     holds: usize,
 }
@@ -77,7 +78,7 @@ impl UserChain {
         }
         let giving = core.giving()?.clone();
         let report = match (&giving.left, giving.obstacle) {
-            (Some((last, accounts)), _) if core.send_holds(&giving) => {
+            (Some((last, accounts)), _) if core.send_rest(&giving) => {
                 core.finish_hand_over(giving.group, last.clone(), *accounts)
             }
             (None, Some(obstacle)) if core.has_received_all(&giving) => {
@@ -202,6 +203,8 @@ impl UserChain {
             core.detach_holds(slots);
         }
         let sent = tables.iter().filter(|table| !holds_follow || table.turn != Hold::TURN);
+        let profiles_follow = core.rules.version.profiles_follow;
+        let sent = sent.filter(|table| !profiles_follow || table.turn != ProfileRow::TURN);
         sent.for_each(|table| (table.send)(core, slots));
         core.terms.sealed.logs.iter_mut().for_each(|log| log.forget(slots));
         let refund_cutoff = core.refund_cutoff(time, |other| other.within(slots).is_some());
@@ -269,14 +272,18 @@ impl Core {
         Ok(true)
     }
 
-    /// Sends the next holds of slots that have left. Returns whether all are sent.
-    fn send_holds(&mut self, giving: &Giving) -> bool {
+    /// Sends the next profiles and holds of slots that have left. Returns whether all are sent.
+    fn send_rest(&mut self, giving: &Giving) -> bool {
         let slots = giving.group.slots;
         if self.can_send(giving) {
-            let holds = self.take_detached_holds(slots, ROWS_PER_BLOCK);
+            let mut room = ROWS_PER_BLOCK;
+            let profiles = self.take_profiles(slots, &mut room);
+            send_rows(self, slots.chain, &profiles);
+            let holds = self.take_detached_holds(slots, room);
             send_rows(self, slots.chain, &holds);
         }
-        Hold::count(self, slots) == 0 && self.channels.can_send_reply(slots.chain)
+        Hold::count(self, slots) + self.following_profiles(slots) == 0
+            && self.channels.can_send_reply(slots.chain)
     }
 
     /// Sends the message that gives the receiver the slots. Returns the report to the HF chain.
@@ -298,14 +305,20 @@ impl Core {
     /// The rows that came with version 8 of the rules, and must leave in one block with their accounts.
     pub(super) fn rows_beside_accounts(&self, slots: SlotRange) -> usize {
         AccountSigners::count(self, slots)
-            + ProfileRow::count(self, slots)
+            + if self.rules.version.profiles_follow { 0 } else { ProfileRow::count(self, slots) }
             + ExecutedOrder::count(self, slots)
+    }
+
+    fn following_profiles(&self, slots: SlotRange) -> usize {
+        if self.rules.version.profiles_follow { ProfileRow::count(self, slots) } else { 0 }
     }
 
     fn rest_of(&mut self, slots: SlotRange) -> Rest {
         let (tables, holds) = (self.moving_tables(), Hold::count(self, slots));
         Rest {
-            rows: self.rows_in(&tables, slots) + self.issuer_keys_to_send(slots).count() - holds,
+            rows: self.rows_in(&tables, slots) + self.issuer_keys_to_send(slots).count()
+                - holds
+                - self.following_profiles(slots),
             holds,
         }
     }

@@ -70,6 +70,18 @@ impl HfChain {
 }
 
 impl Core {
+    /// The ranges that an order would set in motion. That of a ballot may be malformed, and has none.
+    pub(crate) fn ranges_moved_by<'a>(&'a self, change: &'a ShapeChange) -> &'a [SlotRange] {
+        match change {
+            ShapeChange::MoveSlots(order) if are_in_order(&order.ranges) => &order.ranges,
+            ShapeChange::ResumeMove(number) => {
+                let found = self.shape.plan.get().moves.iter().find(|it| it.number == *number);
+                found.map(|it| it.ranges.as_slice()).unwrap_or_default()
+            }
+            _ => &[],
+        }
+    }
+
     /// Whether a chain is joining, or slots are to move.
     pub(crate) const fn has_open_orders(&self) -> bool {
         let plan = self.shape.plan.get();
@@ -105,10 +117,7 @@ impl Core {
 
     fn order_move(&mut self, order: &MoveSlots, time: TimeMs) -> Result<(), Refusal> {
         let MoveSlots { ranges, accounts_per_second } = order.clone();
-        if accounts_per_second == 0
-            || ranges.iter().any(|range| range.last < range.first)
-            || !ranges.is_sorted_by(|a, b| a.last < b.first)
-        {
+        if accounts_per_second == 0 || !are_in_order(&ranges) {
             return Err(OutcomeCode::Malformed.into());
         }
         let (active, moves) = (self.active_chains(), &self.shape.plan.get().moves);
@@ -180,4 +189,8 @@ pub(super) fn ascending(ranges: &[SlotRange]) -> Vec<SlotRange> {
         continues
     });
     sorted
+}
+
+fn are_in_order(ranges: &[SlotRange]) -> bool {
+    ranges.iter().all(|it| it.first <= it.last) && ranges.is_sorted_by(|a, b| a.last < b.first)
 }

@@ -65,6 +65,7 @@ impl UserChain {
             | ShapeMessage::Epochs(_)
             | ShapeMessage::Charter(_)
             | ShapeMessage::CharterTaken(_)
+            | ShapeMessage::Consortium(_)
             | ShapeMessage::Scheme(_)
             | ShapeMessage::Shares(_)
             | ShapeMessage::GivenUp(_)

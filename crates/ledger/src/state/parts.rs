@@ -121,9 +121,13 @@ impl Core {
             shape,
             engine,
             epochs,
+            lost,
             governance,
+            consortium,
             acts,
-            tallies: Tallies { rows: tallies, reporting, hints: _, postponed: _ },
+            floats,
+            recalls,
+            tallies: Tallies { rows: tallies, reporting, pause, hints: _, postponed: _ },
             compliance,
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
@@ -166,6 +170,11 @@ impl Core {
         visit(section::GOVERNANCE, governance, Stays);
         visit(section::ACTS, acts, Stays);
         visit(section::ENGINE, engine, Stays);
+        visit(section::CONSORTIUM, consortium, Stays);
+        visit(section::LOST_CHAINS, lost, Stays);
+        visit(section::CLEARING_PAUSE, pause, Stays);
+        visit(section::RECALLS, recalls, Stays);
+        visit(section::FLOATS, floats, Stays);
         visit(section::PEERS, peers, Stays);
         if version.has_compliance {
             compliance.each_part(visit);
@@ -184,6 +193,7 @@ impl Compliance {
             profile_hints: _,
             orders,
             restrictions: _,
+            charges,
         } = self;
         visit(section::IN_FORCE, in_force, Stays);
         visit(section::POLICY_VERSIONS, versions, Stays);
@@ -198,6 +208,8 @@ impl Compliance {
             &mut Entries::once_used::<{ section::ORDERS }>(orders),
             OnMove::rows::<ExecutedOrder>(),
         );
+        // A payer does not move while its payment is in transit.
+        visit(section::CHARGES, &mut Entries::once_used::<{ section::CHARGES }>(charges), Stays);
     }
 }
 
@@ -300,6 +312,8 @@ pub(crate) mod section {
     pub(crate) const EPOCHS: u8 = 32;
     /// One page, from the first ballot or charter on.
     pub(crate) const GOVERNANCE: u8 = 33;
+    /// One page, from the first waiver, report of an engine or statement of nodes on.
+    pub(crate) const CONSORTIUM: u8 = 53;
     /// By the number of the act.
     pub(crate) const ACTS: u8 = 34;
     /// By the number of the record (HF chain).
@@ -326,6 +340,15 @@ pub(crate) mod section {
     pub(crate) const ORDERS: u8 = 47;
     /// One page (HF chain), from the first change of the topology on.
     pub(crate) const TOPOLOGY: u8 = 48;
+    /// One page, once an added chain gets slots or is given up under version 9 of the rules.
+    pub(crate) const LOST_CHAINS: u8 = 54;
+    /// One page, on a restored chain under version 9 of the rules.
+    pub(crate) const CLEARING_PAUSE: u8 = 55;
+    /// This section (HF chain) and the next: one page while they have any content.
+    pub(crate) const RECALLS: u8 = 50;
+    pub(crate) const FLOATS: u8 = 51;
+    /// By row number.
+    pub(crate) const CHARGES: u8 = 52;
     /// One page, from the first greeting or broken rule under version 9 on.
     pub(crate) const PEERS: u8 = 49;
 }

@@ -163,7 +163,8 @@ impl UserChain {
         }
         // Only the payer's institution learns the rule.
         let is_own = context.institution == hold.payer.institution();
-        core.check_embargo(context.payment).map_err(|it| if is_own { it } else { it.code.into() })?;
+        core.check_embargo(context.payment)
+            .map_err(|it| if is_own { it } else { it.code.into() })?;
         let permit =
             Permit::for_capture(self, core, context, hold, Legs { all: &legs, fingerprint })?;
         let receipt = self.book(core, block, permit);

@@ -43,7 +43,13 @@ impl UserChain {
     }
 
     /// `is_claim` tells that a payment needs the money.
-    pub(crate) fn send_request(&mut self, core: &mut Core, number: u32, amount: Amount, is_claim: bool) {
+    pub(crate) fn send_request(
+        &mut self,
+        core: &mut Core,
+        number: u32,
+        amount: Amount,
+        is_claim: bool,
+    ) {
         let Proxy { id: account, asset, .. } = *self.proxies.row(number);
         let request = FundRequest { account, asset, amount };
         if is_claim && core.rules.version.has_recalls {

@@ -32,6 +32,7 @@ impl UserChain {
             Action::ChangeProfile(change) => core.change_profile(change),
             // It takes effect at the end of the block.
             Action::SetRules(_) => Ok(()),
+            Action::SetSettlement(set) => core.set_settlement(*set),
             Action::ChangeValidators(order) => core.change_validators(order),
             Action::Enforce(signed) => self.enforce(core, block, operation.id, signed),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
@@ -41,6 +42,7 @@ impl UserChain {
             | Action::ChangeCompliance(_)
             | Action::ChangeTopology(_)
             | Action::ChangeCharter(_)
+            | Action::StateNodes(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
             | Action::ChangeShape(_)

@@ -135,6 +135,7 @@ fn a_silent_chain_delays_a_refusal_only_for_a_while() {
     it.carry(&[(ONE, HF)]);
     for (wait_ms, code) in [(RECALL_MS - 1, AwaitingFunds), (1, InsufficientFunds)] {
         assert!(it.world.ledger(HF).next_due().is_some_and(|due| due <= until));
+        assert_eq!(it.world.ledger(HF).floats_due(), Some(until));
         it.world.advance(wait_ms);
         it.world.tick(HF);
         it.carry(&[(HF, ONE), (ONE, HF)]);
@@ -142,6 +143,7 @@ fn a_silent_chain_delays_a_refusal_only_for_a_while() {
     }
     it.world.run_due_blocks(1_000);
     assert_eq!(it.in_floats(), 100);
+    assert_eq!(it.world.ledger(HF).floats_due(), None);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Chains that join, and slots that move.
 
+mod cancellations;
 mod charter;
 mod clearing;
 mod compliance;
@@ -14,6 +15,7 @@ mod placement;
 mod random;
 mod signers;
 mod topology;
+mod upgrades;
 mod validators;
 
 use tributary_chain::operation::OpenAccount;

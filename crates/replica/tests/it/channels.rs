@@ -3,8 +3,8 @@
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::compliance::{ComplianceChange, InstitutionQuota, QuotaChange};
-use tributary_chain::set_rules::SetRules;
 use tributary_chain::operation::{Action, FloatPolicy, OpenMerchant, Operation};
+use tributary_chain::set_rules::SetRules;
 use tributary_chain::{Batch, Body, Certificate, ClockReport, Delivery, InboxError, Message};
 use tributary_ledger::{Genesis, Ledger};
 use tributary_replica::{Replica, ReplicaConfig, Reply, RequestId};
@@ -12,7 +12,8 @@ use tributary_types::{AccountId, Amount, Encode, TimeMs};
 
 use crate::cluster::Cluster;
 use crate::fixture::{
-    BANK, CHAIN, HF_CHAIN, POUND, START, bank_key, config, genesis, id, merchant, merchant_name, pay, validator_key,
+    BANK, CHAIN, HF_CHAIN, POUND, START, bank_key, config, genesis, id, merchant, merchant_name,
+    pay, validator_key,
 };
 use crate::proposers::at_rest;
 

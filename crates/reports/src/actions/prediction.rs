@@ -126,7 +126,9 @@ impl Prediction {
             if is_exchange { None } else { Box::pin(refusal_of_accounts(client, &legs)).await? };
         let found = (self.exceeded_period.map(|_| OutcomeCode::PeriodTooLong))
             .or(Box::pin(refusal_of_refund(client, request)).await?)
-            .or(of_accounts)
+            // An institution's freeze does not stop a rebooking.
+            .or(of_accounts
+                .filter(|it| *it != OutcomeCode::DebitAccountFrozen || !request.is_correction()))
             .or(refusal_of_orders(&orders))
             .or(lacking(has_amount))
             .map(|code| (code, None))

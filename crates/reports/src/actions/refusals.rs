@@ -68,6 +68,7 @@ pub async fn refusal_of_refund(
     let purpose = &request.terms().purpose;
     let (paid, proved, stated) =
         match (purpose, purpose.exchange().and_then(|it| it.refund.as_ref())) {
+            _ if request.is_correction() => return Ok(None),
             (Purpose::Refund(it), _) => {
                 (it.original.record.parse().ok(), &it.original, it.refunded_before)
             }
@@ -105,7 +106,11 @@ pub async fn refusal_of_scheme(
         (Backing::Issuer((_, most)), PaymentKind::Issue) => {
             Balance::of(scheme.issued, scheme.redeemed) > Balance::of(most, amount)
         }
-        (Backing::Agent(_), _) if !owed.is_zero() && client.clearing().is_paused(&scheme).await? => true,
+        (Backing::Agent(_), _)
+            if !owed.is_zero() && client.clearing().is_paused(&scheme).await? =>
+        {
+            true
+        }
         (Backing::Agent(_), _) if !owed.is_zero() && client.access().covers(debit) => {
             owed > headroom_of(client, asset, debit.institution()).await?.level.headroom
         }

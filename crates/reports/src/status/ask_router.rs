@@ -25,6 +25,8 @@ pub struct RouterAnswers {
     pub own: Option<InstitutionId>,
     pub institutions: Option<Vec<InstitutionEntry>>,
     pub chains: Vec<ChainOverview>,
+    /// The chains of the genesis, and those with slots.
+    pub lasting: Option<Vec<ChainId>>,
     /// A limit that names no institution counts what all institutions have together.
     pub ledgers: BTreeMap<ChainId, LedgerReport>,
     pub clearing: Vec<Finding>,
@@ -69,7 +71,9 @@ pub async fn ask(
         (client.access() != Access::Auditor).then(|| client.institution()),
         chains.unwrap_or_default(),
     );
+    let first = client.genesis().chains.iter().map(|it| it.id);
     RouterAnswers {
+        lasting: Some(first.chain(client.routes().user_chains()).collect()),
         own,
         institutions,
         chains,

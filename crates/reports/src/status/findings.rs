@@ -110,7 +110,14 @@ fn of_chain(view: &ChainView) -> Option<Finding> {
     }
     let next = if all - silent.len() < view.quorum() {
         let quorum = view.quorum();
-        format!("It needs {quorum} of {all} replicas: start or reconnect {}.", silent.join(", "))
+        let give_up = format!(
+            " If it is lost and never had accounts, run `tributary chains cancel {chain} --lost`."
+        );
+        let give_up = if view.is_spare { give_up.as_str() } else { "" };
+        format!(
+            "It needs {quorum} of {all} replicas: start or reconnect {}.{give_up}",
+            silent.join(", ")
+        )
     } else {
         "Its replicas give their reasons below.".to_owned()
     };

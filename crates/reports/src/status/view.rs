@@ -78,6 +78,9 @@ pub struct ChainView {
     pub ledger: Option<LedgerReport>,
     /// Whether no node has told `ledger`. A router knows less.
     pub ledger_is_from_router: bool,
+    /// Whether it is known as an added chain without slots.
+    #[serde(skip)]
+    pub is_spare: bool,
     #[serde(flatten)]
     pub engine: EngineView,
 }
@@ -286,6 +289,7 @@ impl ChainView {
             replicas,
             ledger,
             ledger_is_from_router,
+            is_spare: router.lasting.as_ref().is_some_and(|it| !it.contains(&chain)),
             engine,
         };
         let nodes: Vec<_> = view.voters().map(|it| it.node.clone()).collect();

@@ -122,6 +122,7 @@ impl Query {
             | Self::Committee
             | Self::Engine
             | Self::Rules
+            | Self::SettlementInterval
             | Self::Assets
             | Self::Institutions { .. }
             | Self::MerchantProfile(_)
@@ -132,6 +133,7 @@ impl Query {
             | Self::Validators
             | Self::Epochs
             | Self::Governance(_)
+            | Self::Needed(_)
             | Self::Acts(_)
             | Self::WholeGovernance(_)
             | Self::AllActs(_)

@@ -47,7 +47,11 @@ impl Caller {
     /// is that of the request's record. For an exchange, the first payer's amount counts.
     pub fn may_send(&self, request: &Request, currency: AssetCode) -> Result<(), Problem> {
         let (payment, purpose) = (request.sent(), &request.terms().purpose);
-        let is_own_refund = || purpose.refunded().is_some() && purpose.corrected().is_none() && self.may_refund(payment.debit);
+        let is_own_refund = || {
+            purpose.refunded().is_some()
+                && purpose.corrected().is_none()
+                && self.may_refund(payment.debit)
+        };
         if self.key().rights.merchant().is_some() && !is_own_refund() {
             return Err(not_its_merchant());
         }

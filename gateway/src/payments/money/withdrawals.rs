@@ -2,8 +2,8 @@
 
 use tributary_client::{AccountId, Amount, AssetId, OutcomeCode, reference_of};
 use tributary_reports::withdrawals::{
-    PLANNED_AGAIN, Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId, WithdrawalPage,
-    WithdrawalRequest, Withdrawals, recall_advice,
+    PLANNED_AGAIN, Step, Withdrawal, WithdrawalError, WithdrawalFilter, WithdrawalId,
+    WithdrawalPage, WithdrawalRequest, Withdrawals, recall_advice,
 };
 
 use super::{Annotation, checked_text};
@@ -108,7 +108,7 @@ impl Caller {
             let issue = self.submission_of(step, Identity::derived(None)).await?;
             let booked = self.book(id, issue.map(|it| texts.add_to(it))).await;
             booked.map_err(|problem| match problem.0.kind.status {
-            402 => problem.and("the money is owed to the account until a repetition books it"),
+                402 => problem.and("the money is owed to the account until a repetition books it"),
                 _ => problem,
             })
         })

@@ -200,7 +200,10 @@ impl Submission {
             (tributary_client::Payment { id, ..*self.payment() }, outcome.receipt.code);
         let can_cross =
             payment.kind == PaymentKind::Transfer || self.purpose().exchange().is_some();
-        if !can_cross || !code.is_refused() || matches!(code, OutcomeCode::InsufficientFunds | OutcomeCode::RegistryConflict) {
+        if !can_cross
+            || !code.is_refused()
+            || matches!(code, OutcomeCode::InsufficientFunds | OutcomeCode::RegistryConflict)
+        {
             return problem;
         }
         let PaidFees { fees, is_missing } = caller.fees_of(&payment, Some(outcome.chain)).await;

@@ -92,7 +92,8 @@ pub fn needs_charter() -> Failure {
 
 async fn upgrade(visit: &Visit) -> Outcome<Draft> {
     let client = patient_client(visit);
-    let mut draft = of_rules(client.admin().orders_for_upgrade().await, "rules upgrade".to_owned())?;
+    let mut draft =
+        of_rules(client.admin().orders_for_upgrade().await, "rules upgrade".to_owned())?;
     draft.warnings.push("There is no way back to older rules or programs.".to_owned());
     let hf_chain = client.genesis().hf_chain();
     for chain in client.chain_ids() {

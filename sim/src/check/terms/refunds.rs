@@ -37,7 +37,10 @@ impl Refunds {
         let Outcome { payment, receipt, .. } = *outcome;
         // No plain refund may name a leg of an exchange.
         if outcome.is_paid()
-            && matches!(payment.kind, PaymentKind::Payment | PaymentKind::Transfer | PaymentKind::Redeem)
+            && matches!(
+                payment.kind,
+                PaymentKind::Payment | PaymentKind::Transfer | PaymentKind::Redeem
+            )
             && receipt.exchange_step().is_none()
         {
             let paid = Paid { payment, link: receipt.link(), refunded: 0 };
@@ -88,7 +91,9 @@ impl Refunds {
         named: &Payment,
         tally: &mut Tally,
     ) -> Result<(), String> {
-        use OutcomeCode::{ApprovalMissing, CreditAccountClosed, CreditAccountFrozen, PolicyRefused};
+        use OutcomeCode::{
+            ApprovalMissing, CreditAccountClosed, CreditAccountFrozen, PolicyRefused,
+        };
         let (payment, code) = (outcome.payment, outcome.receipt.code);
         if matches!(code, ApprovalMissing | CreditAccountClosed | CreditAccountFrozen)
             || code == PolicyRefused && payment.debit.has_sponsor_of(payment.credit)

@@ -17,7 +17,9 @@ impl Chain {
         let open = own.proposals.iter().filter(|(_, it)| now < it.resolution.expires);
         let open =
             open.map(|(hash, it)| (*hash, it.is_used, own.signers(it), own.allowed_from(it)));
-        let found = ledger.proposals(now).filter(|(it, _)| it.resolution.charter == own.version());
+        let found = ledger.proposals(now).filter(|(it, _)| {
+            it.resolution.charter == own.version() && it.resolution.epoch == view.epoch
+        });
         let found =
             found.map(|(it, votes)| (it.hash, it.is_used, votes.approvals, votes.allowed_from));
         expect(here, "proposals", &open.collect::<Vec<_>>(), &found.collect())?;

@@ -1,6 +1,6 @@
 //! Who may administer a chain: the operator, or under a charter a resolution that has passed.
 //!
-//! The model uses the charter's types as plain data. It knows no epochs.
+//! The model uses the charter's types as plain data.
 
 mod ballots;
 mod changes;
@@ -21,18 +21,20 @@ pub(crate) use self::changes::Notice;
 pub(crate) use self::membership::Business;
 use crate::features::compliance::model::owner_of;
 use crate::model::chain::{Chain, Refused};
+use crate::model::consortium::Consortium;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Governance {
     pub(crate) charter: Option<Charter>,
-    /// All of the charter's present version, by the hashes of their resolutions.
-    pub(super) proposals: BTreeMap<Hash, Proposal>,
+    /// All of the charter's present version and epoch, by the hashes of their resolutions.
+    pub(crate) proposals: BTreeMap<Hash, Proposal>,
     /// The actions that resolutions have allowed, each with its time and its signers.
     pub(super) acts: Vec<(TimeMs, Action, Vec<InstitutionId>)>,
     /// The chains that have not confirmed the charter, with the validators that must certify that.
     pub(crate) unconfirmed: BTreeMap<ChainId, Hash>,
     /// Their deliveries are refused.
     pub(crate) cancelled: Vec<ChainId>,
+    pub(crate) consortium: Consortium,
 }
 
 #[derive(Debug, Clone)]
@@ -78,6 +80,10 @@ impl Governance {
         self.charter.as_ref().map_or(0, |charter| charter.version)
     }
 
+    pub(crate) fn proposed_actions(&self) -> Vec<Action> {
+        self.proposals.values().map(|it| it.action.clone()).collect()
+    }
+
     pub(crate) fn is_governing_key(&self, key: &PublicKey) -> bool {
         self.charter.iter().flat_map(|it| &it.members).any(|it| it.governing_key == *key)
     }
@@ -91,6 +97,10 @@ impl Chain {
         operation: &Operation,
     ) -> Result<(), Refused> {
         let Operation { id, action } = operation;
+        if let Action::StateNodes(nodes) = action {
+            return self.state_nodes(by, nodes);
+        }
+        self.find_weakening();
         if matches!(action, Action::Vote(_)) && action.first_rules() > self.current.version {
             return Err(OutcomeCode::Malformed.into());
         }
@@ -122,6 +132,10 @@ impl Chain {
         self.governance.acts.push((now, action.clone(), signers));
         self.block.authority.resolved.push(*id);
         self.block.seen.extend(line_of_act(action));
+        let weakening = &self.governance.consortium.weakening;
+        if matches!(action, Action::ChangeShape(change) if weakening.contains(change)) {
+            self.block.seen.push("charter: move to a weaker chain");
+        }
         Ok(())
     }
 
@@ -152,7 +166,7 @@ fn line_of_act(action: &Action) -> Option<&'static str> {
     Some(match action {
         Action::Register(RegistryChange::Asset(_)) => "charter: resolved, asset",
         Action::Register(_) => "charter: resolved, own batch key",
-        Action::SetRules(_) => "charter: resolved, rules",
+        Action::SetRules(_) | Action::SetSettlement(_) => "charter: resolved, rules",
         Action::ChangeClearing(_) => "charter: resolved, clearing",
         Action::ChangeCompliance(it) if owner_of(it).is_none() => "charter: resolved, compliance",
         Action::ChangeValidators(_) => "charter: resolved, validators",
@@ -167,6 +181,7 @@ fn line_of_act(action: &Action) -> Option<&'static str> {
             CharterChange::Suspend(_) => "charter: resolved, suspension",
             CharterChange::Reinstate(_) => "charter: resolved, reinstatement",
             CharterChange::Remove(_) => "charter: resolved, removal",
+            CharterChange::WaiveLimits(_) => "charter: resolved, waiver",
             CharterChange::Amend(_) => "charter: resolved, amendment",
             CharterChange::Admit(_) => "charter: resolved, admission",
             CharterChange::ReplaceKey(_) => "charter: resolved, governing key",

@@ -110,7 +110,7 @@ impl Workload {
     /// Whether anything new is begun in this round.
     pub(crate) fn is_busy(&mut self, context: &Context) -> bool {
         let sleeps = context.scenario.sleep.is_some_and(|it| it.lasts_at(context.now_us / 1_000));
-        !context.healing && !sleeps && self.prng.below(context.scenario.calm) == 0
+        !context.healing && !sleeps && self.prng.below(context.scenario.rounds_rarer()) == 0
     }
 
     fn members_round(&mut self, context: &mut Context) {
@@ -146,7 +146,7 @@ impl Workload {
         let resolution = Resolution {
             actions: actions.clone(),
             charter: charter.map_or(0, |it| it.version),
-            epoch: None,
+            epoch: chain.and_then(|it| context.checks.ledger(it)?.epochs().present()),
             drafted,
             expires: drafted.plus_ms(if is_short { self.prng.between(300, 2_000) } else { 10_000 }),
             nonce: self.prng.bits(),

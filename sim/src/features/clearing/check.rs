@@ -2,7 +2,7 @@
 //! chain. Every window is the sum of its payments, and every wire counts once.
 //!
 //! The checker adds up the outcomes of all chains since the genesis. It needs neither the model nor the
-//! reports, so it goes on after a restore.
+//! reports.
 
 mod at_rest;
 mod payments;

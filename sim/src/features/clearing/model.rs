@@ -10,6 +10,7 @@
 
 mod agent;
 mod messages;
+mod pause;
 mod schemes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,7 @@ pub(crate) type Party = Option<InstitutionId>;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clearing {
     pub(crate) schemes: BTreeMap<AssetId, Scheme>,
+    pub(crate) pause: pause::Pause,
     rows: BTreeMap<(AssetId, Party), Row>,
     /// The assets that institutions paid each other here before the count.
     uncounted: BTreeSet<AssetId>,
@@ -70,7 +72,7 @@ impl Clearing {
         self.rows.entry((asset, party)).or_default()
     }
 
-    fn issuer(&self, asset: AssetId) -> Option<InstitutionId> {
+    pub(crate) fn issuer(&self, asset: AssetId) -> Option<InstitutionId> {
         let Backing::Issuer((issuer, _)) = self.schemes.get(&asset)?.backing else { return None };
         Some(issuer)
     }
@@ -92,8 +94,10 @@ impl Chain {
         let Row { paid, received, granted, .. } =
             self.clearing.rows.get(&(asset, party)).copied().unwrap_or_default();
         let refunds = self.proxies.values().flat_map(|it| &it.waiting);
-        let pending =
-            refunds.chain(self.in_transit.values().flatten()).map(|it| (it, it.amount.get()));
+        let pending = refunds
+            .chain(self.in_transit.values().flatten())
+            .chain(self.reserved_fees())
+            .map(|it| (it, it.amount.get()));
         let open = pending.chain(self.terms.holds.values().map(|it| (&it.payment, it.rest)));
         let own = open.filter(|(it, _)| it.asset == asset && Some(it.debit.institution()) == party);
         let reserved =
@@ -152,7 +156,8 @@ impl Chain {
         amount: i128,
         line: &'static str,
     ) -> Result<(), Refused> {
-        if amount <= self.figures(payment.asset, party).share {
+        let is_paused = party.is_some() && self.clearing.pause.has(payment.asset);
+        if !is_paused && amount <= self.figures(payment.asset, party).share {
             return self.tally(Ok("clearing: within the share"));
         }
         self.postpone(payment);

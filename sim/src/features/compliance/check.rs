@@ -2,7 +2,7 @@
 //! seizure belongs to an order that its block commits, and an order seizes once over all ids and chains.
 //! From version 9 on, a payment to another chain pays its fees only in the block that commits it.
 //!
-//! The checker does not need the model, so it goes on after a restore.
+//! The checker does not need the model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,12 @@ pub struct AddedLegs {
 }
 
 impl AddedLegs {
-    pub fn executed(&mut self, body: &Body, outcomes: &BlockOutcomes, reserves_fees: bool) -> Result<(), String> {
+    pub fn executed(
+        &mut self,
+        body: &Body,
+        outcomes: &BlockOutcomes,
+        reserves_fees: bool,
+    ) -> Result<(), String> {
         // What each accepted payment may still pay in fees, and the seizures that are still to come.
         let (mut allowed, mut ordered) = (BTreeMap::new(), BTreeSet::new());
         for (subject, receipt, origin) in with_terms(body, outcomes).filter(|it| !it.1.replay) {
@@ -54,7 +59,7 @@ impl AddedLegs {
                     let found = ordered.take(&seizure);
                     found.ok_or_else(|| format!("no new order seizes {payment:?}"))?;
                 }
-                Some(Link::CaptureOf(_)) => {}
+                Some(Link::CaptureOf(_) | Link::CorrectionOf(_)) => {}
                 _ if origin.institution.is_some()
                     && (code.is_committed() || code.is_pending() || code == OutcomeCode::Held) =>
                 {

@@ -1,10 +1,12 @@
 //! Policies, regulators and the keys of dealers: the HF chain publishes, releases and appoints, and tells the user chains.
 //!
 //! The model uses the types of policies and orders as plain data. It knows no quotas, and no limit on the number
-//! or size of policies and orders.
+//! or size of policies, orders and reserved fees.
 
+mod charges;
 mod checks;
 mod customers;
+mod embargoes;
 mod exchanges;
 mod orders;
 mod rules;
@@ -38,6 +40,7 @@ const DEALER_ACCOUNTS_MAX: usize = 64;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Compliance {
     pub(crate) in_force: InForce,
+    charges: Vec<charges::Charge>,
     /// On the HF chain only, from version 1 on.
     pub(super) versions: BTreeMap<PolicyId, Vec<PolicyVersion>>,
     /// Oldest first for each account.

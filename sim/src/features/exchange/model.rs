@@ -55,6 +55,7 @@ impl Chain {
             self.block.late.push((PaymentRecord::from(leg), begun));
         }
         peer.into_iter().for_each(|peer| self.ask_for_credit(peer, &legs));
+        legs.iter().for_each(|leg| self.spend_grant(leg));
         used.into_iter().for_each(|key| self.keep_key(key, OutcomeCode::Committed));
         sum.into_iter().for_each(|sum| self.keep_sum(sum));
         match peer {
@@ -131,10 +132,10 @@ impl Chain {
             let mut is_full = peer.is_some_and(|peer| !self.may_owe(peer, leg.asset, amount));
             if let Some(proxy) = self.proxies.get(&leg.debit) {
                 is_full |= payer.room < PROXY_ROOM_MIN;
-                if proxy.totals.balance() < amount {
-                    short.push((leg.debit, "exchange: refused, float too low"));
+                if proxy.totals.balance() < amount || self.lacks_grant(leg) {
+                    short.push((leg, "exchange: refused, float too low"));
                 } else if !proxy.waiting.is_empty() {
-                    short.push((leg.debit, "exchange: refused, refunds wait for the float"));
+                    short.push((leg, "exchange: refused, refunds wait for the float"));
                 }
             } else {
                 check_available(&payer, amount)?;
@@ -149,7 +150,7 @@ impl Chain {
                 return Err(AmountOverflow.into());
             }
         }
-        short.iter().for_each(|(proxy, _)| self.ask_for_float(*proxy));
+        short.iter().for_each(|(leg, _)| self.claim_for_exchange(leg));
         if let Some((_, line)) = short.first() {
             return self.tally(Err((FloatTooLow, line)));
         }

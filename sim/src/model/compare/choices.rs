@@ -15,6 +15,7 @@ use crate::features::charter::model::Notice;
 use crate::features::clearing::model::{Party, Scheme, ShareOrder};
 use crate::features::compliance::model::Update;
 use crate::model::choices::{Choices, KeyRow, SealedRows, Told};
+use crate::model::consortium::Known;
 use crate::model::growth::Note;
 use crate::model::terms::Refunded;
 use crate::model::{Difference, Model};
@@ -43,6 +44,7 @@ impl Model {
             has_step: ledger.shape().is_some_and(|it| it.step.is_some()),
             sealed: Vec::new(),
             uncounted: uncounted(ledger),
+            paused: ledger.paused_assets().to_vec(),
         };
         let Some(chain) = self.chains.get(&id) else { return Ok(choices) };
         for status in ledger.channel_status() {
@@ -113,10 +115,22 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
             Decode::decode(reader)?,
             Decode::decode(reader)?,
         )),
+        32 => Told::Order(Note::GivenUp(Decode::decode(reader)?)),
+        31 => Told::Order(Note::Consortium(known(reader)?)),
+        33 => Told::Order(Note::Paused(<(u64, Vec<AssetId>)>::decode(reader)?.1)),
+        64 => Told::Order(Note::Epochs(Decode::decode(reader)?)),
         // The signers, 23, and the profiles, 28, travel with their accounts in the model.
         6 | 9 | 20 | 23 | 28 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
     })
+}
+
+fn known(reader: &mut Reader<'_>) -> Result<Known, DecodeError> {
+    match u8::decode(reader)? {
+        1 => Decode::decode(reader).map(Known::Waived),
+        2 => Decode::decode(reader).map(Known::Engines),
+        tag => Err(DecodeError::Invalid { what: "notice of the consortium", value: tag.into() }),
+    }
 }
 
 fn update(reader: &mut Reader<'_>) -> Result<Update, DecodeError> {

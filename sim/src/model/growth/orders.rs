@@ -19,7 +19,7 @@ const MOVES_MAX: usize = 64;
 pub struct Plan {
     added: BTreeMap<ChainId, (ValidatorSet, Status)>,
     /// The unfinished orders by their numbers, each in the fewest ranges.
-    moves: BTreeMap<u64, Vec<SlotRange>>,
+    pub(in crate::model) moves: BTreeMap<u64, Vec<SlotRange>>,
     moves_ordered: u64,
     /// Whether a group was moving after the last block.
     had_step: bool,

@@ -3,8 +3,8 @@
 use tributary_chain::terms::{CallerKey, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, PaymentKind, Position,
-    Receipt, Slot, SlotRange, TimeMs,
+    AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, PaymentKind,
+    Position, Receipt, Slot, SlotRange, TimeMs,
 };
 
 use super::{Request, TermsState, check_period};

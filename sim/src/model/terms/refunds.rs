@@ -237,6 +237,7 @@ impl Chain {
             _ => return false,
         };
         !proof.receipt.replay
+            && (is_corrected || !self.is_lost(&proof.header))
             && is_in_tree(&proof.record, &proof.receipt, &proof.path, proof)
             && Domain::Outcome.hash_value(&proof.tree) == proof.header.receipts_root
             && sets.iter().any(|set| is_certified(cluster, signed, &proof.certificate, set))

@@ -69,6 +69,7 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
         .filter(|it| it.ends_with(",committed"))
         .map(|it| it.split(',').nth(2).unwrap());
     assert_eq!(paid.collect::<Vec<_>>(), ["600", "300", "900"]);
+    a_returned_pay_out_is_credited_once(bravo, pay_out, &journal);
     bravo.says("books", 0, &[]);
     bravo.says("charter log", 0, &["alpha, bravo, charlie Adopt", "alpha, bravo Suspend charlie"]);
     machines.iter().for_each(|name| cluster.signal(name, Signal::SIGCONT));
@@ -84,9 +85,19 @@ fn a_needed_member_is_not_removed(alpha: &Member, bravo: &Member) {
 
     // By this file alpha has two of three validators, which only its successor can tell the ledger.
     let [file, kept] = ["toml", "kept"].map(|it| format!("{}/topology.{it}", bravo.directory));
-    let renamed = std::fs::read_to_string(&file).expect("a topology").replace("charlie-", "alpha-c-");
+    let renamed =
+        std::fs::read_to_string(&file).expect("a topology").replace("charlie-", "alpha-c-");
     std::fs::rename(&file, &kept).expect("it is put aside");
     std::fs::write(&file, renamed).expect("it is written");
     bravo.says(&format!("approve {id} --despite-dependencies"), 1, &["would lose its quorum"]);
     std::fs::rename(&kept, &file).expect("it is put back");
+}
+
+fn a_returned_pay_out_is_credited_once(bravo: &Member, pay_out: &str, journal: &str) {
+    let paid = journal.lines().find(|it| it.ends_with(",committed")).expect("a pay-out");
+    let returned = format!("{pay_out} --returned {}", paid.split(',').next().expect("an id"));
+    bravo.says(&returned.replacen("charlie", "alpha", 1), 1, &["alpha has not left"]);
+    bravo.says(&returned, 0, &["has the money back"]);
+    bravo.says(&returned, 0, &["not done again"]);
+    bravo.says("accounts show charlie/ann", 0, &["frozen", "balance 6.00 GBP"]);
 }

@@ -72,7 +72,7 @@ fn members_resolve_the_common_rules_and_another_institution_does_not_learn_a_rul
         0,
         &["It is executed"],
     );
-    bravo.says("accounts reopen bob", 1, &["until it is lifted"]);
+    bravo.says("accounts reopen bob", 0, &["until it is lifted"]);
     bravo.says("pay bob alpha/shop 1.00", 1, &["debit_account_frozen"]);
     assert_eq!(alpha.json("orders list"), json!([]));
     bravo.says(&format!("orders show bob 1 --proof {proof}"), 0, &["in_force"]);
@@ -98,7 +98,33 @@ fn voters_read_names_and_a_leaver_decides(
         "[[rule]]\nname = 'fee'\nwhen.currency = 'GBP'\nthen.fee = { to = 'shop', fixed = '2.50' }";
     let id = alpha.id_of(&format!("propose -- policy publish {}", file(cluster, "fee.toml", fee)));
     bravo.says(&format!("proposals show {id}"), 0, &[r#"to = "alpha/shop", fixed = "2.50""#]);
+    let order = leave_obstacles_behind(cluster, [alpha, bravo, charlie]);
     let id = bravo.id_of("propose -- charter remove charlie --successor bravo");
     charlie.says(&format!("approve {id}"), 0, &["It is carried out", "done"]);
     bravo.says("charter show", 0, &["charlie has left"]);
+
+    let pay_out = &format!("charter wind-down charlie --pay-out {}/paid.csv", bravo.directory);
+    bravo.says(pay_out, 1, &["50.00 X-GOLD closed", "charlie/seized-gbp", "waive-limits charlie"]);
+    alpha.resolves("charter waive-limits charlie", bravo);
+    bravo.says(pay_out, 1, &["80.00 GBP 820.00 GBP blocked by a regulator"]);
+    let seize = "orders seize charlie/dan 80.00 --to charlie/seized-gbp --id 3";
+    bravo.says(&format!("{seize} {order}"), 0, &[]);
+    bravo.says(pay_out, 1, &["0.00 GBP 80.00 GBP closed"]);
+}
+
+/// A token, a balance above the common limit, a policy and a block. Returns the options of an order.
+fn leave_obstacles_behind(cluster: &Cluster, [alpha, bravo, charlie]: [&Member; 3]) -> String {
+    alpha.resolves("assets add X-GOLD --decimals 2 --issuer charlie --supply 1000.00", bravo);
+    for (name, currency, amount) in [("dan", "GBP", "900.00"), ("gil", "X-GOLD", "50.00")] {
+        charlie.says(&format!("accounts open {name} --currency {currency}"), 0, &[]);
+        charlie.says(&format!("pay issuer {name} {amount}"), 0, &[]);
+    }
+    let ban = "[[rule]]\nname = 'ban'\nwhen.currency = 'X-GOLD'\nthen = 'refuse'";
+    charlie.says(&format!("policy publish {} --own", file(cluster, "ban.toml", ban)), 0, &[]);
+    charlie.says("policy release charlie/ban@1", 0, &[]);
+    let (key_file, key) = bravo.new_key("clerk");
+    alpha.resolves(&format!("regulators appoint police {key} --institutions charlie"), bravo);
+    let order = format!("--document {} --sign-with {key_file}", file(cluster, "order", "no"));
+    charlie.says(&format!("orders block dan --amount 80.00 --id 2 {order}"), 0, &[]);
+    order
 }

@@ -96,6 +96,9 @@ async fn tested_payment(client: &Client, mut id: PaymentId) -> Result<(Payment, 
             {
                 id = first;
             }
+            Some(Link::CorrectionOf(_)) => {
+                bail!("{id} returns or rebooks a withdrawal, to which no limit or fee applies")
+            }
             Some(Link::SeizedBy(_)) => bail!("{id} is a seizure, to which no policy applies"),
             _ => return Ok((payment, at.clone())),
         }

@@ -14,7 +14,7 @@ use crate::features::clearing::ClearingChange;
 use crate::features::compliance::ComplianceChange;
 use crate::membership::Departure;
 use crate::operation::{Action, InstitutionKey, RegistryChange};
-use crate::set_rules::SetRules;
+use crate::set_rules::{SetRules, SetSettlement};
 use crate::shape::ShapeChange;
 use crate::succession::ChangeValidators;
 use crate::topology::TopologyChange;
@@ -34,6 +34,7 @@ pub enum AdminAction {
     ChangeClearing(Box<ClearingChange>),
     ChangeCompliance(Box<ComplianceChange>),
     ChangeTopology(Box<TopologyChange>),
+    SetSettlement(SetSettlement),
 }
 canonical_enum!(AdminAction, "administrative action", {
     6 => Register(RegistryChange),
@@ -44,6 +45,7 @@ canonical_enum!(AdminAction, "administrative action", {
     16 => ChangeClearing(Box<ClearingChange>),
     18 => ChangeCompliance(Box<ComplianceChange>),
     21 => ChangeTopology(Box<TopologyChange>),
+    22 => SetSettlement(SetSettlement),
 });
 
 /// What members decide on.
@@ -96,6 +98,7 @@ impl AdminAction {
         Some(match action {
             Action::Register(change) => Self::Register(change.clone()),
             Action::SetRules(set) => Self::SetRules(*set),
+            Action::SetSettlement(set) => Self::SetSettlement(*set),
             Action::ChangeShape(change) => Self::ChangeShape(change.clone()),
             Action::ChangeValidators(order) => Self::ChangeValidators(*order),
             Action::ChangeCharter(change) => Self::ChangeCharter(change.clone()),
@@ -116,6 +119,7 @@ impl AdminAction {
             | Action::SetFloat(_)
             | Action::AddDocument(_)
             | Action::AnswerDocument(_)
+            | Action::StateNodes(_)
             | Action::Clear(_)
             | Action::Vote(_) => return None,
         })
@@ -132,6 +136,7 @@ impl AdminAction {
     pub const fn chain(&self, hf_chain: ChainId) -> ChainId {
         match self {
             Self::SetRules(SetRules { chain, .. })
+            | Self::SetSettlement(SetSettlement { chain, .. })
             | Self::ChangeValidators(ChangeValidators { chain, .. }) => *chain,
             Self::Register(_)
             | Self::ChangeShape(_)
@@ -187,6 +192,7 @@ impl From<AdminAction> for Action {
         match action {
             AdminAction::Register(change) => Self::Register(change),
             AdminAction::SetRules(set) => Self::SetRules(set),
+            AdminAction::SetSettlement(set) => Self::SetSettlement(set),
             AdminAction::ChangeShape(change) => Self::ChangeShape(change),
             AdminAction::ChangeValidators(order) => Self::ChangeValidators(order),
             AdminAction::ChangeClearing(change) => Self::ChangeClearing(change),

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use super::Clearing;
 use crate::{
     Action, AgentOrder, AgentStep, AskError, AssetId, ChainId, OperationError, OutcomeCode,
-    Schedule, ShortId, WindowReport, Wire, operation,
+    Schedule, ShortId, TimeMs, WindowReport, Wire, operation,
 };
 
 /// A window waits so long for the chains' reports, beyond the settlement interval.
@@ -23,7 +23,7 @@ pub struct ClosedWindow {
     pub late: Vec<ChainId>,
 }
 
-/// A window was not closed or released, or it is unknown whether it was. Repeat the call.
+/// Windows were not closed, released or resumed, or it is unknown whether they were.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum WindowError {
@@ -36,6 +36,12 @@ pub enum WindowError {
     /// There is no closed window with this number.
     #[error("window {0} is not closed")]
     NotClosed(u64),
+    /// The bank's totals must begin at this time or earlier.
+    #[error("the totals begin too late to show every wire that may be lost")]
+    TotalsTooLate(TimeMs),
+    /// The bank's totals are not those of the journal. The text says which is larger.
+    #[error("{0}: compare the bank's statement with `clearing log`, and enter what is missing")]
+    TotalsDiffer(String),
 }
 
 impl Clearing<'_> {
@@ -54,12 +60,7 @@ impl Clearing<'_> {
     /// # Errors
     /// [`WindowError`]. The code is `status_conflict` until the wires that a restore has lost are entered.
     pub async fn close(self, asset: AssetId, window: u64) -> Result<ClosedWindow, WindowError> {
-        let hf_chain = self.client.genesis().hf_chain();
-        let interval =
-            Duration::from_millis(self.client.admin().settlement_interval_ms(hf_chain).await?);
-        let late = self
-            .wait_for_reports(asset, (REPORTS_WAIT + interval).min(self.client.deadline()))
-            .await?;
+        let late = self.late_chains(asset).await?;
         self.order(asset, AgentStep::Close(window)).await?;
         Ok(ClosedWindow { report: self.release(asset, window).await?, late })
     }
@@ -97,6 +98,7 @@ impl Clearing<'_> {
     }
 
     /// Declares that all wires since the backup are entered again. [`Clearing::awaited_wires`] tells the epoch.
+    /// Nothing checks that, so prefer [`Clearing::reconcile`].
     ///
     /// # Errors
     /// [`OperationError`].
@@ -104,7 +106,15 @@ impl Clearing<'_> {
         self.order(asset, AgentStep::Resume(epoch)).await
     }
 
-    async fn order(self, asset: AssetId, step: AgentStep) -> Result<(), OperationError> {
+    /// Waits for the chains' reports, and returns those that have not come.
+    pub(super) async fn late_chains(self, asset: AssetId) -> Result<Vec<ChainId>, AskError> {
+        let hf_chain = self.client.genesis().hf_chain();
+        let interval =
+            Duration::from_millis(self.client.admin().settlement_interval_ms(hf_chain).await?);
+        self.wait_for_reports(asset, (REPORTS_WAIT + interval).min(self.client.deadline())).await
+    }
+
+    pub(super) async fn order(self, asset: AssetId, step: AgentStep) -> Result<(), OperationError> {
         let action = Action::Clear(Box::new(AgentOrder { asset, step }));
         self.client.admin().commit_operation(operation(action)).await.map(drop)
     }

@@ -32,13 +32,15 @@ impl Clearing<'_> {
     /// # Errors
     /// [`WindowError`]. Nothing is ordered if the totals differ or begin too late.
     pub async fn reconcile(self, scheme: &Scheme, bank: BankTotals) -> Result<(), WindowError> {
-        let Some((epoch, cut)) = self.awaited_wires(scheme).await?.zip(self.cut(scheme).await?) else {
+        let Some((epoch, cut)) = self.awaited_wires(scheme).await?.zip(self.cut(scheme).await?)
+        else {
             return Ok(());
         };
         let asset = scheme.asset.id;
         let (paid_in, paid_out) = self.totals(asset, bank.since, cut).await?;
         let mut differences = Vec::new();
-        for (side, stated, own) in [("in", bank.paid_in, paid_in), ("out", bank.paid_out, paid_out)] {
+        for (side, stated, own) in [("in", bank.paid_in, paid_in), ("out", bank.paid_out, paid_out)]
+        {
             if Balance::from(stated) != own {
                 let word = if Balance::from(stated) > own { "more" } else { "less" };
                 differences.push(format!("{word} was paid {side} than the ledger has"));
@@ -124,7 +126,11 @@ impl Clearing<'_> {
             }
             page = self.windows(asset, Some(oldest), PAGE).await?;
         }
-        if since > latest { Err(WindowError::TotalsTooLate(latest)) } else { Ok((paid_in, paid_out)) }
+        if since > latest {
+            Err(WindowError::TotalsTooLate(latest))
+        } else {
+            Ok((paid_in, paid_out))
+        }
     }
 
     async fn wires_since(self, asset: AssetId, since: TimeMs) -> Result<Vec<Wire>, AskError> {

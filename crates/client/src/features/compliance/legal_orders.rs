@@ -96,14 +96,27 @@ impl Compliance<'_> {
         let read = self.client.following(|client| async move {
             client.compliance().possibly_restricted(accounts).await
         });
+        let found = self.read_restrictions(&read.await?).await?;
+        Ok(accounts.iter().map(|it| found.get(it).copied().unwrap_or_default()).collect())
+    }
+
+    /// Reads each account by itself. A successor needs this, because its list of orders lacks the leaver's.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    #[doc(hidden)]
+    pub async fn read_restrictions(
+        self,
+        accounts: &[AccountId],
+    ) -> Result<BTreeMap<AccountId, Restriction>, AskError> {
         let mut found = BTreeMap::new();
-        for some in read.await?.chunks(READS_AT_ONCE_MAX) {
+        for some in accounts.chunks(READS_AT_ONCE_MAX) {
             let reads: Vec<_> = some.iter().map(|it| self.account(*it)).collect();
             for (account, read) in some.iter().zip(try_join_all(reads).await?) {
                 found.extend(read.map(|it| (*account, it.restriction)));
             }
         }
-        Ok(accounts.iter().map(|it| found.get(it).copied().unwrap_or_default()).collect())
+        Ok(found)
     }
 
     /// Most chains have at most one page of orders, which saves a read for each account.

@@ -50,10 +50,13 @@ impl Compliance<'_> {
         request: &Request,
     ) -> Result<Option<Ruling>, AskError> {
         // An issuer is tested only where it pays another institution.
-        let is_exempt = account.class().may_be_negative()
-            && account.has_sponsor_of(request.payment().credit);
+        let is_exempt =
+            account.class().may_be_negative() && account.has_sponsor_of(request.payment().credit);
         // Limits and fees are decided at the hold.
         if request.terms().purpose.named_hold().is_some() || is_exempt {
+            return Ok(None);
+        }
+        if request.is_correction() {
             return Ok(None);
         }
         let exchange = request.exchange_legs();

@@ -128,8 +128,19 @@ pub(super) async fn extend(
     let (genesis, cluster, (rules, epochs, goals, gone)) =
         (genesis.clone(), genesis.hash(), Default::default());
     let written = &RefCell::default();
-    let mut run =
-        Run { backup, nodes, generation, files, written, genesis, rules, epochs, tips, goals, gone };
+    let mut run = Run {
+        backup,
+        nodes,
+        generation,
+        files,
+        written,
+        genesis,
+        rules,
+        epochs,
+        tips,
+        goals,
+        gone,
+    };
     let known = before.as_ref().and_then(|it| it.topology.clone());
     let newer = run.nodes.topology_after(known.as_ref()).await;
     let shape = run.set_goals().await?;

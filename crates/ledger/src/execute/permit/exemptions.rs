@@ -34,7 +34,7 @@ impl<'a> Permit<'a> {
     }
 
     /// Takes the legs out of a hold that covers them. The hold has passed the owner's signature and
-    /// the policies, and has reserved the money and the headroom.
+    /// the policies, and has reserved the money and the headroom. The caller checks embargoes.
     pub(crate) fn for_capture(
         chain: &UserChain,
         core: &mut Core,
@@ -63,6 +63,20 @@ impl<'a> Permit<'a> {
         core.take_checked_headroom(token, from_ref(fee));
         core.compliance.exclude_from_limits(fee.debit, fee.amount);
         Self::to_post(fee, (Row::Account(payer), Row::Proxy(proxy)), block.late_position())
+    }
+
+    /// A reserved fee was checked when its payment was sent, so no later status or policy stops it.
+    /// `None` if a total would overflow.
+    pub(crate) fn for_reserved_fee(
+        chain: &UserChain,
+        core: &mut Core,
+        block: &Block,
+        fee: &'a Payment,
+    ) -> Option<Self> {
+        let (payer, proxy) = (core.accounts.find(fee.debit)?, chain.proxies.find(fee.credit)?);
+        core.accounts.row(payer).debits_after(fee.amount).ok()?;
+        chain.proxies.row(proxy).after_payment(fee.amount).ok()?;
+        Some(Self::for_fee(TOKEN, core, block, fee, (payer, proxy)))
     }
 
     /// No owner, freeze or policy can stop a regulator. A seizure stays within one institution, so

@@ -6,6 +6,7 @@ use tributary_chain::membership::Departure;
 use tributary_chain::operation::{InstitutionEntry, RegistryChange};
 use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules};
 use tributary_chain::shape::NewChain;
+use tributary_chain::topology::LedgerTopology;
 use tributary_types::{ChainId, InstitutionId, OutcomeCode, canonical};
 
 use crate::execute::block::Block;
@@ -31,8 +32,21 @@ canonical!(CharterNotice { charter: Charter, institutions: Vec<InstitutionEntry>
 impl Core {
     /// # Errors
     /// [`Refusal`]. Then nothing is changed.
-    pub(crate) fn change_charter(&mut self, change: &CharterChange) -> Result<(), Refusal> {
-        self.publish(self.after_change(change)?)?;
+    pub(crate) fn change_charter(
+        &mut self,
+        change: &CharterChange,
+        topology: &LedgerTopology,
+    ) -> Result<(), Refusal> {
+        let notice = self.after_change(change)?;
+        if let CharterChange::WaiveLimits(leaver) = change {
+            self.waive_limits(*leaver);
+            return Ok(());
+        }
+        self.check_quorums(topology, change)?;
+        self.publish(notice)?;
+        if matches!(change, CharterChange::Remove(_)) && self.rules.version.guards_quorums {
+            self.consortium.change().nodes.iter_mut().for_each(|(_, stated)| stated.clear());
+        }
         if let CharterChange::Adopt(adoption) = change {
             let others = adoption.validators.iter().filter(|(chain, _)| *chain != self.rules.chain);
             self.governance.change().unconfirmed = others.copied().collect();
@@ -44,6 +58,13 @@ impl Core {
     pub(crate) fn await_confirmation(&mut self, new: &NewChain) {
         if self.governance.get().charter.is_some() {
             self.governance.change().unconfirmed.push((new.id, new.validators.hash()));
+        }
+    }
+
+    /// A cancelled chain confirms nothing.
+    pub(crate) fn forget_confirmation(&mut self, chain: ChainId) {
+        if self.governance.get().charter.is_some() {
+            self.governance.change().unconfirmed.retain(|(other, _)| *other != chain);
         }
     }
 
@@ -76,7 +97,7 @@ impl Core {
         let mut notice = self.notice(charter, Vec::new());
         notice.cancelled.push(chain);
         self.publish(notice)?;
-        self.governance.change().unconfirmed.retain(|(other, _)| *other != chain);
+        self.forget_confirmation(chain);
         Ok(())
     }
 
@@ -129,6 +150,9 @@ impl Core {
             }
             (CharterChange::Reinstate(member), Some(charter)) => {
                 (with_suspension(charter, *member, false)?, &[][..])
+            }
+            (CharterChange::WaiveLimits(leaver), Some(charter)) => {
+                return ensure(self.has_left(*leaver)).map(|()| self.notice(charter, Vec::new()));
             }
             (CharterChange::Remove(departure), Some(charter)) => {
                 return self.after_departure(charter, *departure);

@@ -41,7 +41,11 @@ impl Core {
 
     /// What the policies say of a payment. The pay-out of a leaver's account is spared some of them.
     #[inline(always)]
-    pub(crate) fn rule(&self, facts: &Facts<'_>, can_receive: &dyn Fn(AccountId) -> bool) -> Ruling {
+    pub(crate) fn rule(
+        &self,
+        facts: &Facts<'_>,
+        can_receive: &dyn Fn(AccountId) -> bool,
+    ) -> Ruling {
         if facts.legs[0].kind == PaymentKind::Redeem
             && let Some(relief) = self.relief(facts)
         {

@@ -96,6 +96,7 @@ impl Needed {
     fn to_change(charter: &Charter, change: &CharterChange) -> Option<Self> {
         match change {
             CharterChange::Adopt(_) => None,
+            CharterChange::WaiveLimits(_) => Some(Self::by_class(charter, ActionClass::Rules)),
             CharterChange::Admit(_) | CharterChange::Suspend(_) | CharterChange::Reinstate(_) => {
                 Some(Self::by_class(charter, ActionClass::Members))
             }
@@ -199,6 +200,12 @@ impl Needed {
 impl Core {
     pub(super) fn needed(&self, action: &AdminAction) -> Option<Needed> {
         let governance = self.governance.get();
+        if let (AdminAction::ChangeShape(change), Some(charter)) = (action, &governance.charter)
+            && self.rules.version.guards_quorums
+            && self.weakens(change)
+        {
+            return Some(Needed::by_class(charter, ActionClass::Validators));
+        }
         Needed::of(action, governance.charter.as_ref(), &governance.unapproved())
     }
 

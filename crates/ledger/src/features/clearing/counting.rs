@@ -70,6 +70,7 @@ impl Core {
         if !self.rules.version.has_clearing {
             return self.check_uncounted(flow);
         }
+        self.check_pause(payment)?;
         let payer = self.tallies.change(flow.asset, Some(flow.payer));
         if !payer.can_pay(flow.amount) {
             return Err(self.refuse(payment, Some(flow.payer), flow.amount));
@@ -77,6 +78,12 @@ impl Core {
         payer.pay(flow.amount);
         self.tallies.change(flow.asset, Some(flow.payee)).receive(flow.amount);
         Ok(())
+    }
+
+    /// Whether a payment in a token goes to the institution that issues it.
+    pub(crate) fn credits_token_issuer(&self, payment: &Payment) -> bool {
+        let scheme = self.tallies.scheme(payment.asset);
+        scheme.is_some_and(|it| it.backing.issuer() == Some(payment.credit.institution()))
     }
 
     /// As [`Core::take_headroom`], but issuing and redeeming also change the asset's supply.
@@ -243,12 +250,22 @@ impl Core {
         self.tallies.postponed.extend(accounts.filter(|it| it.class() != AccountClass::Issuer));
     }
 
+    #[inline(always)]
+    fn check_pause(&mut self, payment: &Payment) -> Result<(), Refusal> {
+        if self.tallies.is_paused(payment.asset) {
+            self.postpone(payment);
+            return Err(OutcomeCode::NoHeadroom.into());
+        }
+        Ok(())
+    }
+
     fn check_share(
         &mut self,
         payment: &Payment,
         holder: Holder,
         amount: i128,
     ) -> Result<(), Refusal> {
+        self.check_pause(payment)?;
         if self.tallies.change(payment.asset, holder).can_pay(amount) {
             Ok(())
         } else {

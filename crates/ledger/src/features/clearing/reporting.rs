@@ -205,11 +205,8 @@ impl Core {
         for place in 0..self.tallies.reporting.get().schemes.len() {
             let FollowedScheme { unreported, reported, due, .. } =
                 &self.tallies.reporting.get().schemes[place];
-            let wait_ms = if unreported.iter().any(is_urgent) {
-                0
-            } else {
-                self.rules.parameters.settlement_interval_ms
-            };
+            let wait_ms =
+                if unreported.iter().any(is_urgent) { 0 } else { self.settlement_interval_ms() };
             let time = reported.plus_ms(wait_ms);
             if !unreported.is_empty() && due.is_none_or(|due| time < due) {
                 self.tallies.reporting.change().schemes[place].due = Some(time);

@@ -89,7 +89,13 @@ impl Keyed for Tally {
 impl Default for Tallies {
     fn default() -> Self {
         let (rows, postponed) = Default::default();
-        Self { rows, reporting: Hashed::new(Reporting::default()), pause: Hashed::new(Pause::default()), hints: [0; HINTS], postponed }
+        Self {
+            rows,
+            reporting: Hashed::new(Reporting::default()),
+            pause: Hashed::new(Pause::default()),
+            hints: [0; HINTS],
+            postponed,
+        }
     }
 }
 

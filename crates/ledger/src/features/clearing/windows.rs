@@ -145,7 +145,13 @@ impl ClearingHouse {
     }
 
     /// Uses up the numbers up to `last` by windows without lines. The next window has their payments.
-    pub(super) fn close_lost(&mut self, scheme: u32, agent: InstitutionId, last: u64, time: TimeMs) {
+    pub(super) fn close_lost(
+        &mut self,
+        scheme: u32,
+        agent: InstitutionId,
+        last: u64,
+        time: TimeMs,
+    ) {
         let scheme = self.schemes.row_mut(scheme);
         let (asset, opened) = (scheme.asset.id, scheme.window_opened);
         let kept = std::mem::replace(&mut scheme.windows, last);

@@ -110,7 +110,10 @@ impl Core {
     }
 
     fn compliance_notice(&self, update: Update) -> ShapeMessage {
-        ShapeMessage::Compliance(ComplianceNotice { update, rules: self.rules.version_in_notices() })
+        ShapeMessage::Compliance(ComplianceNotice {
+            update,
+            rules: self.rules.version_in_notices(),
+        })
     }
 
     fn publish_version(&mut self, table: &PolicyVersion, time: TimeMs) -> Result<(), Refusal> {

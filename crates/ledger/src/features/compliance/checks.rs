@@ -169,7 +169,7 @@ impl UserChain {
         let (today, month) = (with_payment(today), with_payment(month));
         let facts = Facts { tested, legs, amount, level, tags, today, month, balance };
         let can_receive = |merchant| self.fee_proxy(core, &legs[0], merchant).is_some();
-        let ruling = Ruling::of(core.compliance.policies(), &facts, &can_receive);
+        let ruling = core.rule(&facts, &can_receive);
         let ruling = match ruling.fees.is_empty() {
             true => ruling,
             false => core.test_own_fee(&facts, &can_receive, ruling),
@@ -202,7 +202,7 @@ impl Core {
             return self.rule_on_issue(&legs[0]);
         }
         let facts = merchant_facts(legs, sum_of(legs));
-        Ruling::of(self.compliance.policies(), &facts, &|_| false)
+        self.rule(&facts, &|_| false)
     }
 
     #[inline(always)]

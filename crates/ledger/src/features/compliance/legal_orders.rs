@@ -187,7 +187,10 @@ impl Core {
         // So it changes no position between institutions.
         ensure(to.has_sponsor_of(debit), OutcomeCode::KindMismatch)?;
         ensure(payee.asset == asset, OutcomeCode::AssetMismatch)?;
-        ensure(payee.status != AccountStatus::Closed, OutcomeCode::CreditAccountClosed)?;
+        // The payee is a merchant. A wind-down closes those, and can still redeem their money.
+        let is_wound_down = self.rules.version.frees_leavers && self.has_left(to.institution());
+        let can_receive = payee.status != AccountStatus::Closed || is_wound_down;
+        ensure(can_receive, OutcomeCode::CreditAccountClosed)?;
         let all = self.compliance.orders.range(of_account(debit));
         let others = all.filter(|it| it.order.name.regulator != order.name.regulator);
         // Any institution can submit the order, so the refusal does not tell the balance.

@@ -42,6 +42,7 @@ impl UserChain {
         let peer = payee_chain.filter(|it| whole.credit.is_user() && *it != core.rules.chain);
         let plan = Plan::Exchange(context, Legs { all: &legs, fingerprint }, peer);
         let receipt = self.move_money(core, block, plan)?;
+        self.spend_grants(core, block, &legs);
         used_quotes.into_iter().for_each(|entry| core.terms.keys.insert(entry));
         refunded.into_iter().for_each(|sum| core.keep_refunded(sum));
         Ok(receipt)
@@ -95,8 +96,9 @@ impl UserChain {
             if let Some(number) = self.proxies.find(leg.debit) {
                 let proxy = self.proxies.row(number);
                 proxy.after_payment(Amount::new(PROXY_RESERVE))?;
-                if proxy.waiting.is_some() || proxy.balance() < leg.amount {
-                    short.push(number);
+                let is_short = proxy.waiting.is_some() || proxy.balance() < leg.amount;
+                if is_short || core.lacks_grant(proxy, leg.amount) {
+                    short.push((number, leg.amount));
                 } else {
                     proxy.after_refund(leg.amount)?;
                 }
@@ -118,7 +120,7 @@ impl UserChain {
                 core.accounts.row(control).after_owing(leg.amount).ok_or(overflow)?;
             }
         }
-        short.iter().for_each(|number| self.request_float(core, *number));
+        short.iter().for_each(|it| self.claim_for_exchange(core, *it));
         ensure(short.is_empty(), OutcomeCode::FloatTooLow)?;
         let has_room = |peer| {
             self.can_ask_for(core, peer, legs.len())

@@ -45,7 +45,10 @@ fn the_first_of_a_payment_and_its_cancellation_decides_both() {
                 false => ([terms.clone(), cancel(&terms)], done),
             };
             let [first, second] = both.map(|it| world.send(chain, &payment, &it));
-            assert_eq!([first, second].map(|it| (it.code, it.replay)), [(code, false), (code, true)]);
+            assert_eq!(
+                [first, second].map(|it| (it.code, it.replay)),
+                [(code, false), (code, true)]
+            );
             assert_eq!(first.cancelled_for(), is_cancelled.then_some(NoHeadroom));
         }
         assert_eq!(world.balance(ONE, ann) == "1000", is_cancelled);

@@ -4,6 +4,7 @@ mod adoption;
 mod keys;
 mod leaving;
 mod resolutions;
+mod returned;
 mod topology;
 mod trust;
 

@@ -1,6 +1,7 @@
 //! Policies and orders. The bank is the operator, and has the customers. The other institution has a café.
 
 mod charges;
+mod corrections;
 mod desk;
 mod exchanges;
 mod fees;

@@ -148,7 +148,8 @@ fn version_9_thaws_what_the_second_release_froze() {
 
 #[test]
 fn rows_of_a_move_and_a_second_failure_and_equivocation_stay_frozen() {
-    for (tag, equivocates, is_retried) in [(11, false, false), (27, false, true), (27, true, false)] {
+    for (tag, equivocates, is_retried) in [(11, false, false), (27, false, true), (27, true, false)]
+    {
         let mut world = World::upgraded(1, Parameters::default());
         if equivocates {
             let other = Puppet::new(&world.genesis, HF, ONE).delivery(0);
@@ -161,5 +162,23 @@ fn rows_of_a_move_and_a_second_failure_and_equivocation_stay_frozen() {
         assert_eq!(matches!(second, Err(InboxError::BrokenRule { .. })), is_retried);
         world.restart(ONE);
         assert!(matches!(world.deliver(ONE, puppet.delivery(0)), Err(InboxError::Frozen(_))));
+    }
+}
+
+#[test]
+fn user_chains_do_not_greet_each_other_without_a_move() {
+    let mut world = World::upgraded(2, Parameters::default());
+    assert_eq!(world.order(adding(NEW)), Committed);
+    world.start(NEW);
+    world.relay();
+    for chain in [NEW, ONE, HF] {
+        world.upgrade(chain, 9);
+    }
+    world.relay();
+    for chain in [NEW, ONE] {
+        assert_eq!(world.ledger(HF).peer_rules(chain), 9);
+        assert!(
+            world.ledger(chain).channel_status().iter().all(|it| it.peer == HF || it.sent == 0)
+        );
     }
 }

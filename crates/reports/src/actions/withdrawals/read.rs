@@ -145,10 +145,12 @@ impl Withdrawals<'_> {
             return Ok(None);
         }
         let withdrawal = self.describe(id, &row, (redeem, issue), redeems.first);
-        let withdrawal = withdrawal
-            .map(|it| Withdrawal {
+        let withdrawal = withdrawal.map(|it| Withdrawal {
             return_refusal: last_refusal.map(|it| it.code),
-            rebooking_refusal: redeems.last.map(|it| it.code).filter(|code| it.is_lost && code.is_refused()),
+            rebooking_refusal: redeems
+                .last
+                .map(|it| it.code)
+                .filter(|code| it.is_lost && code.is_refused()),
             ..it
         });
         let may_come = redeems.last.is_none()

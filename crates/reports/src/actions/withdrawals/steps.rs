@@ -4,8 +4,8 @@
 //! `plan_*` makes the request, the front-end sends it, and `confirm` reads the result.
 
 use tributary_client::{
-    AccountId, AccountStatus, Amount, AskError, AssetId, OutcomeCode, Payment,
-    PaymentDraft, Reference, Request, new_payment_id, wall_clock,
+    AccountId, AccountStatus, Amount, AskError, AssetId, OutcomeCode, Payment, PaymentDraft,
+    Reference, Request, new_payment_id, wall_clock,
 };
 use tributary_database::withdrawals::WithdrawalContent;
 
@@ -72,7 +72,8 @@ impl Withdrawals<'_> {
             it if it.state == WithdrawalState::Returned => Ok(None),
             it if it.payment.is_none() => Err(WithdrawalError::Lost),
             it => {
-                let step = self.attempt(&it, reversed(&it.first_payment), returns.as_ref(), true).await?;
+                let step =
+                    self.attempt(&it, reversed(&it.first_payment), returns.as_ref(), true).await?;
                 if let Some(issue) = &step
                     && !issue.is_correction()
                     && it.sent.is_none()

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::{
-    ActionClass, AdminAction, AsOf, Ballot, Charter, Client, GovernanceView, Needed, OperationError, OutcomeCode, Requirement, Resolution,
-    ShapeChange, ValidatorOrder, operation, wall_clock,
+    ActionClass, AdminAction, AsOf, Ballot, Charter, Client, GovernanceView, Needed,
+    OperationError, OutcomeCode, Requirement, Resolution, ShapeChange, ValidatorOrder, operation,
+    wall_clock,
 };
 use tributary_ledger::limits::RESOLUTION_MS_MAX;
 use tributary_service::Topology;

@@ -197,7 +197,9 @@ fn of_shape(change: &ShapeChange, charter: Option<&Charter>, names: &Names) -> S
                 list(new.validators.keys())
             )
         }
-        ShapeChange::CancelChain(chain) => format!("Give up the joining chain {chain}."),
+        ShapeChange::CancelChain(chain) => {
+            format!("Give up chain {chain}, which never had accounts.")
+        }
         ShapeChange::MoveSlots(order) => {
             let ranges = order.ranges.iter();
             let ranges = ranges.map(|it| format!("{}-{} to chain {}", it.first, it.last, it.chain));
@@ -276,6 +278,11 @@ fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
             it.name,
             it.institution,
             successor = name(it.successor, charter)
+        ),
+        CharterChange::WaiveLimits(it) => format!(
+            "Waive the cluster's limits and fees for the pay-out of {}'s accounts, for good.\n  \
+             Embargoes, other bans, approvals and regulators' orders still bind.",
+            name(*it, charter)
         ),
         CharterChange::Amend(new) => format!("Amend the charter.{}", of_requirements(new)),
         CharterChange::Admit(keys) => {

@@ -237,6 +237,7 @@ fn a_status_without_the_newer_fields_is_read() {
 fn a_chain_with_slots_and_older_rules_than_another_is_a_warning() {
     let with = |versions: [Option<u64>; 3]| {
         let chain = |(number, rules_in_use)| ChainView {
+            is_spare: false,
             chain: ChainId::new(number),
             commits: true,
             leader: None,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 use tributary_alerts::{Progress, Side};
-use tributary_client::Payment;
+use tributary_client::{ChainStatus, Payment};
 use tributary_host::observer::Observed;
 use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
 use tributary_warehouse::{Completed, completed_payments};
@@ -40,7 +40,8 @@ struct Chain {
     done: u64,
     head: u64,
     next: Option<Block>,
-    has_alarm: bool,
+    /// It has an alarm, or was cancelled.
+    has_ended: bool,
 }
 
 impl<'a> Blocks<'a> {
@@ -64,16 +65,19 @@ impl<'a> Blocks<'a> {
     /// Learns how far the observer has come.
     pub(super) fn refresh(&mut self) {
         self.horizon = None;
+        let genesis = self.observed.genesis();
         for (id, status) in self.observed.status().chains {
             let chain = self.chains.entry(id).or_default();
-            chain.has_alarm = status.alarm.is_some();
+            let is_cancelled =
+                genesis.added_chain(id).is_some_and(|it| it.status == ChainStatus::Cancelled);
+            chain.has_ended = status.alarm.is_some() || is_cancelled;
             // A chain without a head is starting, or has an alarm. The observer reports that itself.
             let Ok(head) = self.observed.head(id) else {
                 chain.head = chain.done;
                 continue;
             };
             chain.head = head.header.height.get();
-            if status.lag > 0 {
+            if status.lag > 0 && !is_cancelled {
                 self.horizon =
                     Some(self.horizon.map_or(head.header.time, |it| it.min(head.header.time)));
             }
@@ -91,7 +95,7 @@ impl<'a> Blocks<'a> {
         let has_repeated = self.saved.iter().all(|(id, height)| {
             self.chains
                 .get(id)
-                .map_or(height.get() == 0, |it| it.has_alarm || it.done >= height.get())
+                .map_or(height.get() == 0, |it| it.has_ended || it.done >= height.get())
         });
         let waiting = self.chains.values().filter_map(|it| it.next.as_ref());
         let first = waiting.min_by_key(|it| (it.is_new, it.time));

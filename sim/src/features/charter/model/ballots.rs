@@ -55,7 +55,7 @@ impl Chain {
         if resolution.expires <= now {
             return Err((Unauthorized, "charter: ballot refused, expired"));
         }
-        if resolution.charter != self.governance.version() || resolution.epoch.is_some() {
+        if resolution.charter != self.governance.version() || resolution.epoch != self.epoch {
             return Err((Unauthorized, "charter: ballot refused, other charter"));
         }
         let known = self.governance.proposals.get(&hash).cloned();
@@ -197,6 +197,7 @@ fn new_keys(action: &Action) -> Option<(InstitutionId, Vec<PublicKey>)> {
             | CharterChange::Amend(_)
             | CharterChange::Suspend(_)
             | CharterChange::Reinstate(_)
+            | CharterChange::WaiveLimits(_)
             | CharterChange::Remove(_)
             | CharterChange::Trust(_) => None,
         },

@@ -32,7 +32,17 @@ pub struct Notice {
 
 impl Chain {
     pub(crate) fn change_charter(&mut self, change: &CharterChange) -> Result<(), Refused> {
-        self.publish(&self.notice_of(change)?)?;
+        let notice = self.notice_of(change)?;
+        match change {
+            CharterChange::WaiveLimits(it) if self.governance.consortium.waived.contains(it) => {}
+            CharterChange::WaiveLimits(it) => self.governance.consortium.waived.push(*it),
+            CharterChange::Remove(departure) => {
+                self.check_quorums(departure)?;
+                self.publish(&notice)?;
+                self.governance.consortium.stated.clear();
+            }
+            _ => self.publish(&notice)?,
+        }
         if let CharterChange::Adopt(adoption) = change {
             self.governance.unconfirmed = adoption.validators.iter().copied().collect();
             self.governance.unconfirmed.remove(&self.id);
@@ -141,16 +151,11 @@ impl Chain {
                 let Adoption { members, requirements, assignments, auditors, .. } =
                     adoption.clone();
                 let trust = TrustList { assignments, auditors, ..TrustList::default() };
-                (
-                    Charter {
-                        version,
-                        members: Vec::new(),
-                        requirements,
-                        inactive: Default::default(),
-                        trust,
-                    },
-                    members,
-                )
+                let inactive = Default::default();
+                (Charter { version, members: Vec::new(), requirements, inactive, trust }, members)
+            }
+            CharterChange::WaiveLimits(it) => {
+                (self.governance.successor_of(*it).and(present)?, Vec::new())
             }
             CharterChange::Suspend(it) => (membership::suspend(next?, *it)?, Vec::new()),
             CharterChange::Reinstate(it) => (membership::reinstate(next?, *it)?, Vec::new()),

@@ -43,6 +43,7 @@ impl Governance {
 
     fn class_of(&self, change: &ShapeChange) -> ActionClass {
         let concerns_validators = match change {
+            _ if self.consortium.weakening.contains(change) => true,
             ShapeChange::AddPlacement(_) | ShapeChange::EndPlacement(_) => {
                 return ActionClass::Rules;
             }
@@ -83,6 +84,7 @@ impl Governance {
                 Quorum { delay_ms: members.delay_ms.max(recovery.delay_ms), ..members }
             }
             CharterChange::Recover(_) => recovery,
+            CharterChange::WaiveLimits(_) => self.of_class(ActionClass::Rules),
             CharterChange::Trust(change) => match change {
                 TrustChange::AddCa((own, _)) | TrustChange::RemoveCa((own, _)) => self.alone(*own),
                 TrustChange::AddAuditor(_) | TrustChange::RemoveAuditor(_) => members,

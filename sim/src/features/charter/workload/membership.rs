@@ -30,7 +30,7 @@ impl Workload {
             0..3 if charter.departure(institution).is_some() => {
                 CharterChange::Recover(self.new_keys(institution, name))
             }
-            3..6 if has_version_9 && charter.departure(institution).is_some() => {
+            0..6 if has_version_9 && charter.departure(institution).is_some() => {
                 CharterChange::WaiveLimits(institution)
             }
             0..4 if charter.is_suspended(institution) => CharterChange::Reinstate(institution),

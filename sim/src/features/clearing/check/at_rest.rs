@@ -36,7 +36,8 @@ impl ClearingChecks {
             for (chain, ledger) in
                 context.checks.predicted.ledgers().iter().filter(|it| context.is_active(*it.0))
             {
-                if ledger.paused_assets().contains(&asset.id) && !self.books[&asset.id].awaits_wires {
+                if ledger.paused_assets().contains(&asset.id) && !self.books[&asset.id].awaits_wires
+                {
                     return Some(format!("chain {chain} still pauses asset {}", asset.id));
                 }
                 let needed = ledger.positions(Viewer::Public, asset.id).complete_report;

@@ -79,6 +79,8 @@ impl Chain {
             AccountClass::Hf => in_force.rules_of(payment.debit, payment.asset, Tested::Merchant),
             _ => Vec::new(),
         };
+        let is_counted = rules.iter().any(|it| reads_totals(&it.rule.when));
+        let rules = self.unrelieved(legs, rules);
         let after = self.after_paying(payment.debit, sum_of(legs));
         let mut applying: Vec<_> =
             rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned().collect();
@@ -91,7 +93,36 @@ impl Chain {
         let after = After { balance: after.balance.saturating_sub(sum_of(&fees)), ..after };
         applying.extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned());
         applying.extend(of_fee);
-        Ruling { applying, fees, own_fee, reads_totals: rules.iter().any(|it| reads_totals(&it.rule.when)) }
+        Ruling { applying, fees, own_fee, reads_totals: is_counted }
+    }
+
+    /// The pay-out of a leaver's account is spared its rules, and after a waiver the limits and fees.
+    fn unrelieved(&mut self, legs: &[Payment], mut rules: Vec<Bound>) -> Vec<Bound> {
+        let [Payment { kind: PaymentKind::Redeem, debit, credit, asset, .. }] = *legs else {
+            return rules;
+        };
+        let successor = self.governance.successor_of(debit.institution());
+        if !self.version().frees_leavers
+            || successor.is_none()
+            || ![successor, self.clearing.issuer(asset)].contains(&Some(credit.institution()))
+        {
+            return rules;
+        }
+        let is_waived = self.governance.consortium.waived.contains(&debit.institution());
+        let count = rules.len();
+        rules.retain(|Bound { rule, is_of_cluster, .. }| {
+            let it = &rule.when;
+            let of_account = [it.today_above, it.month_above, it.balance_above, it.balance_below];
+            let mut bounds = of_account.into_iter().chain([it.amount_above, it.amount_at_most]);
+            let can_be_waived = match rule.then {
+                Consequence::Refuse => bounds.any(|it| it > Some(Amount::ZERO)),
+                Consequence::Fee(_) => true,
+                Consequence::Approval(_) => false,
+            };
+            *is_of_cluster && !(is_waived && can_be_waived)
+        });
+        self.block.seen.extend((rules.len() < count).then_some("policies: pay-out relieved"));
+        rules
     }
 
     /// Checks the fees, and adds what follows for the payer to what has `passed` for the payee.
@@ -180,7 +211,12 @@ impl Chain {
 
     /// Of the cluster's rules and of the institution's, the first with a fee counts. If the legs of a split have
     /// different ones, the dearest of those that can be paid does.
-    pub(super) fn fees_of(&mut self, legs: &[Payment], rules: &[Bound], after: &After) -> Vec<Payment> {
+    pub(super) fn fees_of(
+        &mut self,
+        legs: &[Payment],
+        rules: &[Bound],
+        after: &After,
+    ) -> Vec<Payment> {
         let (first, mut fees) = (legs[0], Vec::new());
         for is_of_cluster in [true, false] {
             let own = rules.iter().filter(|it| it.is_of_cluster == is_of_cluster);

@@ -24,6 +24,16 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
+    /// Takes back what was paid when the counters were `then`, as far as they still have it.
+    pub(super) fn give_back(&mut self, amount: u128, then: Self) {
+        if self.day == then.day {
+            self.paid_today -= amount;
+        }
+        if first_of_month(self.day) <= then.day {
+            self.paid_this_month -= amount;
+        }
+    }
+
     /// A day never goes back, although the next chain's clock may be behind.
     pub fn at(self, time: TimeMs) -> Self {
         let day = time.get() / DAY_MS;

@@ -47,7 +47,8 @@ impl Chain {
         let (today, month, mut applying) = (after.today + own, after.month + own, Vec::new());
         for (legs, amount) in [(&[fee][..], own), (legs, after.amount + own)] {
             let after = After { amount, today, month, balance, ..after.clone() };
-            applying.extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned());
+            applying
+                .extend(rules.iter().filter(|it| applies(&it.rule.when, legs, &after)).cloned());
         }
         if refuses(&applying) {
             self.block.seen.push("policies: own fee forbidden");

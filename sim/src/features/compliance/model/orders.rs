@@ -136,11 +136,13 @@ impl Chain {
         let Payment { debit, credit, .. } = *seizure;
         let payee = self.holder(credit).filter(|_| credit.class() == AccountClass::Hf);
         let payee = payee.ok_or(UnknownCreditAccount)?;
+        let is_of_leaver = self.version().frees_leavers
+            && self.governance.successor_of(credit.institution()).is_some();
         let mistakes = [
             (credit == debit, SameAccount),
             (credit.institution() != debit.institution(), KindMismatch),
             (payee.asset != seizure.asset, AssetMismatch),
-            (payee.status == AccountStatus::Closed, CreditAccountClosed),
+            (payee.status == AccountStatus::Closed && !is_of_leaver, CreditAccountClosed),
         ];
         mistakes.into_iter().find(|(is_made, _)| *is_made).map_or(Ok(()), |(_, code)| Err(code))?;
         let of_merchant = self.merchants.get(&debit).map(|it| it.credits - it.debits);

@@ -99,8 +99,14 @@ impl Replay {
     fn pay(&mut self, event: &Event, legs: &[Payment]) {
         let Event { payment, receipt, time, .. } = *event;
         let (code, step) = (receipt.code, receipt.exchange_step());
+        let is_correction = matches!(receipt.link(), Some(Link::CorrectionOf(_)));
+        if is_correction && payment.debit.is_user() {
+            // No rule tests a rebooking, but it counts as paid.
+            self.record(Tested::Payer, legs, time, &Ruling::default());
+        }
         let is_submitted = event.stage == Stage::Submitted;
         let is_accepted = (is_submitted || step == Some(ExchangeStep::Accepted))
+            && !is_correction
             && !receipt.replay
             && (code.is_committed() || code.is_pending() || code == OutcomeCode::Held)
             && !matches!(receipt.link(), Some(Link::CaptureOf(_)));
@@ -121,7 +127,7 @@ impl Replay {
             payment.credit.is_user() && event.movements().any(|it| it.0 == payment.credit);
         let was_stopped =
             is_late && (is_credited || code.is_refused()) && self.stopped.remove(&payment.id);
-        if is_credited && !is_stopped && !was_stopped {
+        if is_credited && !is_stopped && !is_correction && !was_stopped {
             let of_payee = self.rule_on_event(Tested::Payee, event, legs);
             // Within one chain, the payee's refusal leaves the payer untouched.
             ruling.take_if(|_| of_payee.refusal.is_some());

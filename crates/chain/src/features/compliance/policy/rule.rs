@@ -162,6 +162,15 @@ pub enum RuleError {
 }
 
 impl Rule {
+    /// Whether it refuses by an amount, a total or a balance, whatever else narrows it.
+    #[must_use]
+    pub fn is_limit(&self) -> bool {
+        let it = &self.when;
+        let highest = [it.amount_above, it.today_above, it.month_above, it.balance_above];
+        let mut bounds = highest.into_iter().chain([it.amount_at_most, it.balance_below]).flatten();
+        self.then == Consequence::Refuse && bounds.any(|bound| !bound.is_zero())
+    }
+
     /// # Errors
     /// [`RuleError`] for the first mistake.
     pub fn validate(&self) -> Result<(), RuleError> {

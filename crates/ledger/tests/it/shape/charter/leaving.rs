@@ -1,5 +1,8 @@
 //! A member is suspended, or leaves its accounts to a successor.
 
+mod pay_outs;
+mod quorums;
+
 use tributary_chain::AccountStatus;
 use tributary_chain::membership::Departure;
 use tributary_chain::operation::SetStatus;
@@ -14,6 +17,14 @@ fn removal(institution: InstitutionId, successor: InstitutionId) -> AdminAction 
         successor,
     })
     .into()
+}
+
+fn resolve_version_9(world: &mut World, chains: &[ChainId]) {
+    for &chain in chains {
+        let set = AdminAction::SetRules(SetRules { chain, version: 9, limits: None });
+        assert_eq!(world.resolve(&set, &[BANK, THIRD]), Committed);
+    }
+    world.relay();
 }
 
 /// Ann and the shop of the first bank, and Bob of the other one, on chain two.

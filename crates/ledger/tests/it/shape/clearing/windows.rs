@@ -234,3 +234,16 @@ fn the_end_of_an_earlier_pause_does_not_end_a_later_one() {
     assert_eq!(it.try_to_pay(), NoHeadroom);
     assert_eq!([it.step(AgentStep::Resume(second)), it.try_to_pay()], [Committed; 2]);
 }
+
+#[test]
+fn a_lost_removal_and_the_resume_in_one_block_still_wait_for_the_recall() {
+    let mut it = Banks::with_cover(1_000);
+    it.world.upgrade_running_chains(9);
+    let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(900))) };
+    let items = [AgentStep::Confirm(removal), AgentStep::Resume(it.restore(1))].map(|step| {
+        Item::Do(it.world.operation(Action::Clear(Box::new(AgentOrder { asset: GBP, step }))))
+    });
+    assert!(it.world.submit_as(HF, OTHER, &items).iter().all(|it| it.code == Committed));
+    assert_eq!(it.world.ledger(HF).paused_assets(), [GBP]);
+    assert_eq!((it.standing(BANK), it.try_to_pay()), ((0, 100), Committed));
+}

@@ -103,7 +103,9 @@ fn a_rule_about_amounts_reads_the_payment_with_its_own_fee() {
 
 #[test]
 fn a_refused_transfer_costs_nothing_and_gives_no_room_to_a_later_day() {
-    for (version, days, expected) in [(8, 0, [976, 0, 110]), (9, 0, [983, 0, 15]), (9, 1, [983, 0, 15])] {
+    for (version, days, expected) in
+        [(8, 0, [976, 0, 110]), (9, 0, [983, 0, 15]), (9, 1, [983, 0, 15])]
+    {
         let mut it = with_fees(wallets(version));
         assert_eq!(it.pay(it.ann, it.world.user("nobody", TWO), 100), InTransit);
         it.pass_days(days);
@@ -134,7 +136,8 @@ fn reserved_fees_outlast_a_restart_a_freeze_and_their_ids_window() {
     assert_eq!(it.send(&transfer, &None).code, InTransit);
     it.world.restart(ONE);
     assert_eq!((figures(&it), it.ann_pays(887)), ([900, 7, 105], InsufficientFunds));
-    let reserved = |it: &Wallets, number| it.world.ledger(ONE).reserved_fee(transfer.id.fee(number));
+    let reserved =
+        |it: &Wallets, number| it.world.ledger(ONE).reserved_fee(transfer.id.fee(number));
     let first = reserved(&it, 0).unwrap().0;
     assert_eq!(it.send(&first, &None).code, IdReused);
     let frozen = SetStatus { account: it.cafe, status: Frozen };
@@ -156,7 +159,8 @@ fn reserved_fees_outlast_a_restart_a_freeze_and_their_ids_window() {
 fn a_silent_chain_does_not_take_all_room_for_reserved_fees() {
     let mut it = with_fees(wallets(9));
     let (rich, carl) = (it.world.open("rich", ONE, 50_000), it.world.open("carl", THREE, 1));
-    let transfers = (0..UNANSWERED_WITH_FEES_MAX).map(|_| Item::Pay((&it.payment(rich, it.ben, 1)).into()));
+    let transfers =
+        (0..UNANSWERED_WITH_FEES_MAX).map(|_| Item::Pay((&it.payment(rich, it.ben, 1)).into()));
     let transfers: Vec<_> = transfers.collect();
     assert!(it.world.submit(ONE, &transfers).iter().all(|it| it.code == InTransit));
     assert_eq!([it.ben, carl].map(|payee| it.pay(rich, payee, 1)), [LimitReached, InTransit]);
@@ -172,7 +176,8 @@ fn totals_follow_a_slot_that_they_made_too_large() {
     let (users, issuer) = (Vec::from_iter((0..17_000).map(|it| user(it, 9))), it.world.issuer(ONE));
     it.world.open_all(ONE, &users);
     for part in users.chunks(4_096) {
-        let issues: Vec<_> = part.iter().map(|to| Item::Pay((&it.payment(issuer, *to, 7)).into())).collect();
+        let issues: Vec<_> =
+            part.iter().map(|to| Item::Pay((&it.payment(issuer, *to, 7)).into())).collect();
         it.world.submit(ONE, &issues);
     }
     assert_eq!(it.world.ledger(ONE).stuck_slots(slots(9, 9, TWO)).slots.len(), 1);

@@ -106,6 +106,21 @@ fn a_dealer_with_too_little_refuses_at_once_and_gets_its_float() {
 }
 
 #[test]
+fn an_exchange_and_its_refund_above_the_float_succeed_when_repeated() {
+    let mut desk = Desk::new();
+    desk.it.world.begin_recalls(&[ONE, TWO, THREE, HF]);
+    let quotes = desk.path(desk.it.ann, desk.bistro, &[(100, GBP), (9_500, EUR)]);
+    assert_eq!(desk.pay(&quotes), FloatTooLow);
+    desk.it.world.run_due_blocks(1_000);
+    let paid = desk.paid(&quotes);
+    for code in [FloatTooLow, Committed] {
+        desk.it.world.run_due_blocks(1_000);
+        assert_eq!(desk.refund(&paid, &[(9_500, EUR), (100, GBP)]).0, code);
+    }
+    assert_eq!(desk.it.has(desk.it.ann), 1_000);
+}
+
+#[test]
 fn only_the_reply_ends_an_exchange_for_another_chain() {
     let mut desk = Desk::new();
     let (ann, terms) = (desk.it.ann, exchanging(&desk.for_customer(desk.ken), None));

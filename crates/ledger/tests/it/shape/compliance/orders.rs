@@ -15,7 +15,7 @@ fn name(id: &str) -> OrderName {
 }
 
 impl Wallets {
-    fn with_court() -> Self {
+    pub(super) fn with_court() -> Self {
         let mut it = Self::new();
         it.appoint("court", &[BANK]);
         it
@@ -50,7 +50,7 @@ impl Wallets {
         self.world.submit_as(chain, OTHER, &items)[0].code
     }
 
-    fn order(&mut self, id: &str, account: AccountId, measure: Measure) -> OutcomeCode {
+    pub(super) fn order(&mut self, id: &str, account: AccountId, measure: Measure) -> OutcomeCode {
         self.submit(&self.signed(id, account, measure, &[1, 3]))
     }
 

@@ -23,7 +23,9 @@ fn release(world: &mut World, owner: Option<InstitutionId>, rules: Vec<Rule>) {
     let publish = ComplianceChange::Publish(PolicyVersion { policy, version: 1, rules });
     for change in [publish, ComplianceChange::Release(release)].map(Box::new) {
         match owner {
-            Some(it) => assert_eq!(world.act_as(HF, it, Action::ChangeCompliance(change)), Committed),
+            Some(it) => {
+                assert_eq!(world.act_as(HF, it, Action::ChangeCompliance(change)), Committed)
+            }
             None => pass(world, &AdminAction::ChangeCompliance(change)),
         }
     }
