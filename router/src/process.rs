@@ -25,6 +25,7 @@ use tributary_types::{ChainId, InstitutionId, SigningKey};
 
 use crate::admission::AdmissionControl;
 use crate::batch_queue::Signer;
+use crate::chain_client::ChainClient;
 use crate::chains::{ChainStarter, Chains, follow_cancelled};
 use crate::features::messages::Messages;
 use crate::frontend::FrontEndHandler;
@@ -150,11 +151,7 @@ impl Router {
         starter.apply(&topology);
         let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
         if let Some(key) = &key {
-            if let Some(device) = key.device.clone() {
-                supervisor.task("key device", async move { Err::<(), _>(device.watch().await) });
-            }
-            let follow_key = Arc::clone(key).follow(Arc::clone(&hf_client));
-            supervisor.task("signing key", async { Err::<(), Infallible>(follow_key.await) });
+            watch_key(key, &hf_client, supervisor);
         }
         let cancelled = follow_cancelled(Arc::clone(&handler), Arc::clone(&hf_client));
         supervisor.task("cancelled chains", async { Err::<(), Infallible>(cancelled.await) });
@@ -196,4 +193,12 @@ impl Router {
         self.handler.admission.close().await;
         tokio::join!(self.listener.shutdown(), self.endpoint.close());
     }
+}
+
+fn watch_key(key: &Arc<KeyWatch>, hf_client: &Arc<ChainClient>, supervisor: &Supervisor) {
+    if let Some(device) = key.device.clone() {
+        supervisor.task("key device", async move { Err::<(), _>(device.watch().await) });
+    }
+    let follow_key = Arc::clone(key).follow(Arc::clone(hf_client));
+    supervisor.task("signing key", async { Err::<(), Infallible>(follow_key.await) });
 }

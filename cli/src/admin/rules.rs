@@ -113,6 +113,11 @@ pub async fn run(
         };
         orders.map_err(|error| explain(error, root))
     };
+    let interval = given.as_ref().and_then(|it| it.settlement_interval);
+    if let Some(interval_ms) = interval {
+        // Under older rules this fails, before any limit has changed.
+        client.admin().orders_for_settlement(interval_ms).await.map_err(|it| explain(it, root))?;
+    }
     let mut changed = client.admin().order_rules(&plan().await?).await;
     if let Err(RulesError::Operation(chain, error)) = &changed
         && is_unauthorized(error)
@@ -126,7 +131,7 @@ pub async fn run(
         }
     }
     let mut changed = changed.map_err(|error| explain(error, root))?;
-    if let Some(interval_ms) = given.as_ref().and_then(|it| it.settlement_interval) {
+    if let Some(interval_ms) = interval {
         changed.extend(set_interval(client, root, interval_ms).await?);
     }
     for RulesChanged { id, outcome, .. } in &changed {

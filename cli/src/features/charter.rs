@@ -251,7 +251,7 @@ impl ChangeCommand {
             }
             Self::Reinstate { name } => CharterChange::Reinstate(member(charter, name, true)?),
             Self::WaiveLimits { name } => {
-                CharterChange::WaiveLimits(departure(Some(charter), name)?.institution)
+                CharterChange::WaiveLimits(wind_down::departure(Some(charter), name)?.institution)
             }
             Self::Remove { name, successor, dependencies } => {
                 let known = Institutions::of(client.clone()).await?.find(name.as_str())?;
@@ -293,11 +293,6 @@ impl NewKeys {
         after.validate()?;
         Ok(keys)
     }
-}
-
-fn departure(charter: Option<&Charter>, name: AccountName) -> Result<Departure> {
-    let found = charter.and_then(|it| it.inactive.departed.iter().find(|it| it.name == name));
-    found.copied().with_context(|| format!("{name} has not left: see `charter remove`"))
 }
 
 /// The member of this name, which must be suspended or not.

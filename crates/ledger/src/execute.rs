@@ -91,10 +91,7 @@ impl Ledger {
         let time = self.time_after(self.header.time, &body.clocks);
         let body_outcomes = body.batches.iter().map(Batch::outcome_count).sum();
         let mut block = Block::new(self.header.height.next(), time, body_outcomes);
-        self.core.copy_pages(time);
-        self.core.window.expire(time);
-        self.core.expire_terms(time);
-        self.core.expire_former_owners(time);
+        self.begin_block(time);
         let deliveries =
             body.deliveries.iter().map(|it| self.deliver(&mut block, it, verifier)).collect();
         if let ChainState::Hf(hf) = &mut self.chain_state {
@@ -150,6 +147,13 @@ impl Ledger {
             channels_root,
         };
         BlockResult { header: self.header.clone(), outcomes, deliveries }
+    }
+
+    fn begin_block(&mut self, time: TimeMs) {
+        self.core.copy_pages(time);
+        self.core.window.expire(time);
+        self.core.expire_terms(time);
+        self.core.expire_former_owners(time);
     }
 
     /// Applies the new messages of a delivery and advances the cursor, in one step. A message that

@@ -214,7 +214,9 @@ impl UserChain {
     fn refill_later(&mut self, core: &mut Core, number: u32) {
         let (refills, account) = (&core.floats.get().refills, self.proxies.row(number).id);
         if refills.len() >= REFILLS_MAX {
-            self.request_float(core, number);
+            if core.shape.keeps_floats() {
+                self.request_float(core, number);
+            }
         } else if let Err(place) = refills.binary_search(&account) {
             core.floats.change().refills.insert(place, account);
         }

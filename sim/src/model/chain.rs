@@ -197,6 +197,8 @@ impl Chain {
         if let Some(choices) = choices.filter(|_| self.is_hf() && self.guards_quorums()) {
             // Only deliveries change the HF chain's table, so its ballots see the new one.
             self.shape.routes = choices.routes.clone();
+            // They also end a hand-over. The next is ordered after the ballots.
+            self.plan.in_flight.take_if(|it| Some(*it) != choices.in_flight);
         }
         if self.awaits_epoch() {
             return;

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 
 use tributary_chain::Message;
 use tributary_routing::RouteTable;
-use tributary_types::{AssetId, ChainId, InstitutionId, OutcomeCode, PaymentId, Receipt, TimeMs};
+use tributary_types::{
+    AssetId, ChainId, InstitutionId, OutcomeCode, PaymentId, Receipt, SlotRange, TimeMs,
+};
 
 use super::chain::{Block, Chain};
 use super::channel::Sent;
@@ -27,6 +29,8 @@ pub struct Choices {
     pub(super) open_moves: Vec<u64>,
     /// Whether a group is moving.
     pub(super) has_step: bool,
+    /// The number and the slots of that group, once its hand-over is ordered.
+    pub(super) in_flight: Option<(u64, SlotRange)>,
     pub(super) sealed: Vec<SealedRows>,
     /// The assets for which the chain wants opening positions.
     pub(crate) uncounted: Vec<AssetId>,

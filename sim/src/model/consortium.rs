@@ -119,7 +119,8 @@ impl Chain {
             let before = [one, other].map(|it| tolerated(it, giver.len()));
             Some(before.iter().any(|it| it.0 > after.0 || it.1 > after.1))
         };
-        let present = self.shape.routes.user_ranges();
+        let mut present = self.shape.routes.user_ranges().to_vec();
+        present.extend(self.plan.in_flight.map(|it| it.1));
         ranges.iter().all(|it| it.first <= it.last)
             && ranges.windows(2).all(|pair| pair[0].last < pair[1].first)
             && ranges.iter().any(|new| present.iter().any(|old| is_weaker(new, old) == Some(true)))

@@ -51,6 +51,10 @@ fn routers_and_relays_then_bft_validators_of_the_third_release_are_upgraded() {
     });
     assert!(refusal.contains("knows only version 8"), "{refusal}");
     mixed.upgrade_drained(&["shard-4", "hf-4"]);
+    let both = "rules set --holds-max 77 --settlement-interval 1s";
+    mixed.cluster.says(both, 1, &["upgrade its rules first"]);
+    let rules = mixed.cluster.json(&["rules", "show"]);
+    assert_ne!(rules[0]["limits"]["holds_max"].as_u64().unwrap(), 77);
     mixed.cluster.says("rules upgrade", 0, &["Chain 1 changed"]);
     load.wait_for_payments();
     load.finish([&mixed.released, &mixed.today]);

@@ -11,7 +11,7 @@ use tributary_client::{
 };
 use tributary_reports::currency;
 
-use super::wind_down::append;
+use super::wind_down::{append, departure};
 use crate::exit::{OutcomeUnknown, tell};
 
 pub async fn run(client: &Client, name: AccountName, journal: &Path, id: PaymentId) -> Result<()> {
@@ -22,7 +22,7 @@ pub async fn run(client: &Client, name: AccountName, journal: &Path, id: Payment
     let account = account.with_context(|| format!("{file} has no pay-out {id}"))?;
     // Any other `redeem` may be a withdrawal, whose plain return has left no sum.
     let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
-    let leaver = super::departure(view.charter.as_ref(), name)?.institution;
+    let leaver = departure(view.charter.as_ref(), name)?.institution;
     ensure!(account.institution() == leaver, "{id} is no pay-out of {name}");
     let proof = client.proved_redeem(account, id).await?;
     let proof = proof.with_context(|| format!("the ledger has no committed pay-out {id}"))?;

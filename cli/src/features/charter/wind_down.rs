@@ -12,9 +12,9 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tributary_chain::operation::OpenMerchant;
 use tributary_client::{
-    AccountId, AccountName, AccountStatus, Action, Amount, AssetId, Balance, Client, FloatPolicy,
-    Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment, PaymentDraft, Request,
-    SetFloat, operation, status_change, wall_clock,
+    AccountId, AccountName, AccountStatus, Action, Amount, AssetId, Balance, Charter, Client,
+    Departure, FloatPolicy, Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment,
+    PaymentDraft, Request, SetFloat, operation, status_change, wall_clock,
 };
 use tributary_reports::currency;
 use tributary_routing::placement::place;
@@ -52,7 +52,7 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
-    let departure = super::departure(view.charter.as_ref(), name)?;
+    let departure = departure(view.charter.as_ref(), name)?;
     let pays_out = journal.is_some();
     if pays_out {
         ensure!(
@@ -331,4 +331,9 @@ fn show(client: &Client, all: &[Leftover], pays_out: bool, format: Format) -> Re
         rows.push(cells![account.to_string(), balance, paid_out, currency, status]);
     }
     print(format, &rows, &documents)
+}
+
+pub(super) fn departure(charter: Option<&Charter>, name: AccountName) -> Result<Departure> {
+    let found = charter.and_then(|it| it.inactive.departed.iter().find(|it| it.name == name));
+    found.copied().with_context(|| format!("{name} has not left: see `charter remove`"))
 }

@@ -91,8 +91,8 @@ pub enum AgentStep {
     Schedule(Option<Schedule>),
     /// All wires since the backup are entered again. It names the epoch that the restore began.
     Resume(ShortId),
-    /// The restore that began this epoch has lost the windows up to this number. They close without
-    /// lines, so that no number is wired twice.
+    /// The restore that began this epoch has lost the windows up to this number. They close
+    /// empty, so that no number is wired twice.
     CloseLost((ShortId, u64)),
 }
 canonical_enum!(AgentStep, "agent's step", {

@@ -21,7 +21,7 @@ impl Admin<'_> {
             _ => None,
         });
         match answer.await {
-            Err(AskError::Refused(_)) => {
+            Err(error) if error.is_undecodable() => {
                 Ok(self.client.genesis().parameters.settlement_interval_ms)
             }
             answer => Ok(answer?.value),

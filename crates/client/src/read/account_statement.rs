@@ -255,7 +255,9 @@ impl Settled {
         let AsOf { chain, height, time, .. } = *merchant;
         let totals = MerchantTotals::of(&merchant.value);
         let own = Self { chain, height, time, sum: totals.paid_in.minus(totals.paid_out) };
-        let proxies = merchant.value.chains.iter().map(|proxy| Self {
+        // A recall also lists chains without accounts, which this client need not know.
+        let used = merchant.value.chains.iter().filter(|proxy| proxy.counters.payments > 0);
+        let proxies = used.map(|proxy| Self {
             chain: proxy.chain,
             height: proxy.as_of_height,
             time: proxy.as_of_time,

@@ -346,3 +346,15 @@ async fn a_report_that_lacks_a_message_received_elsewhere_is_read_again() {
     assert_eq!(asked.len(), 5);
     assert_eq!(asked[3..], [first, first]);
 }
+
+#[tokio::test]
+async fn only_an_older_program_leaves_the_interval_of_the_genesis() {
+    for (reason, is_old) in [("malformed message", true), ("unknown chain", false)] {
+        let setup = Setup::new();
+        let (listener, _router) =
+            setup.router(move |_| Some(RouterReply::Error(RouterError::Refused(reason.into()))));
+        let client = setup.client(&[&listener]).await;
+        let expected = is_old.then_some(client.genesis().parameters.settlement_interval_ms);
+        assert_eq!(client.admin().settlement_interval_ms(HF_CHAIN).await.ok(), expected);
+    }
+}

@@ -57,6 +57,16 @@ impl HfChain {
         lost.given_up.push(chain);
         lost.told.clear();
         self.clearing.take_back(core, chain);
+        // A recall leaves empty totals, and readers ask every chain that a merchant lists.
+        for number in (0..).take(self.merchants.rows().len()) {
+            let listed = self.merchants.row(number).chain(chain);
+            if listed.is_some_and(|it| it.counters.received.is_zero() && it.funds_sent.is_zero()) {
+                let chains = &mut self.merchants.row_mut(number).chains;
+                let others: Vec<_> =
+                    chains.iter().filter(|it| it.chain != chain).copied().collect();
+                *chains = others.into();
+            }
+        }
         Ok(())
     }
 }

@@ -93,6 +93,11 @@ impl Core {
         self.shape.plan.get().step.is_some()
     }
 
+    /// The slots whose hand-over no abort can stop any more, with their receiver.
+    pub(crate) fn slots_in_flight(&self) -> Option<SlotRange> {
+        self.shape.plan.get().step.filter(|it| it.phase == Phase::Ordered).map(|it| it.group.slots)
+    }
+
     /// The active chains that have slots or are to get some.
     pub(crate) fn serving_chains(&self) -> Vec<ChainId> {
         let (mut chains, plan) = (self.active_chains(), self.shape.plan.get());

@@ -99,6 +99,7 @@ impl Core {
     /// The parts of both kinds of chain. The order of the lines is the order of the restore, and
     /// that of the hashes in [`Root::terms`].
     #[deny(unused_variables)]
+    // tidy: long-function, a table whose one pattern proves that no part is missing
     pub(crate) fn each_part(&mut self, visit: &mut dyn FnMut(u8, &mut dyn Part, OnMove)) {
         // These two come first: their pages tell which parts and which channels there are.
         visit(section::RULES, &mut RulesPart(&mut self.rules), Stays);

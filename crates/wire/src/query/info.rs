@@ -70,6 +70,7 @@ pub enum Check {
 impl Query {
     /// The table of all reads. It has no wildcard, so a new read does not compile without its row.
     #[must_use]
+    // tidy: long-function, a table with one row for each read
     pub const fn info(&self) -> QueryInfo<'_> {
         use Chains::{Asked, HomeOf, HomeOfAll, HomeOfKey, HomeOfKeys};
         use Readers::{Concerned, OfAccount, OfAccounts, OfKeys};

@@ -5,7 +5,7 @@ use tributary_chain::policy::release::ReleasedPolicy;
 use tributary_ledger::clearing::Viewer;
 use tributary_ledger::compliance::Quotas;
 use tributary_ledger::sealed::LogId;
-use tributary_ledger::shape::{AddedChain, Group};
+use tributary_ledger::shape::{AddedChain, Group, Phase};
 use tributary_ledger::{BlockOutcomes, KeptKey, Ledger, RefundedPayment};
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Decode, DecodeError, Reader, decode_exact};
@@ -31,6 +31,8 @@ impl Model {
         let malformed = |error: DecodeError| {
             Difference::new(id, height, "a message or page", "well-formed", error.to_string())
         };
+        let step = ledger.shape().and_then(|it| it.step);
+        let ordered = step.filter(|it| it.phase == Phase::Ordered);
         let mut choices = Choices {
             receipts: outcomes.receipts.clone(),
             sent: [].into(),
@@ -41,7 +43,8 @@ impl Model {
                 .flat_map(|it| &it.moves)
                 .map(|it| it.number)
                 .collect(),
-            has_step: ledger.shape().is_some_and(|it| it.step.is_some()),
+            has_step: step.is_some(),
+            in_flight: ordered.map(|it| (it.group.number, it.group.slots)),
             sealed: Vec::new(),
             uncounted: uncounted(ledger),
             paused: ledger.paused_assets().to_vec(),

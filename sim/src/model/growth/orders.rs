@@ -23,6 +23,7 @@ pub struct Plan {
     moves_ordered: u64,
     /// Whether a group was moving after the last block.
     had_step: bool,
+    pub(in crate::model) in_flight: Option<(u64, SlotRange)>,
     /// The chains that have had slots.
     used: BTreeSet<ChainId>,
     /// Those that the ledger may count as used too: added under older rules, or promised a group.
@@ -121,6 +122,9 @@ impl Chain {
         self.plan.given_up.push(chain);
         self.governance.unconfirmed.remove(&chain);
         self.take_shares_back(chain);
+        for merchant in self.merchants.values_mut() {
+            merchant.chains.retain(|id, it| *id != chain || it.totals.received + it.funds_sent > 0);
+        }
         self.block.seen.push("growth: lost chain given up");
         Ok(())
     }
@@ -184,6 +188,7 @@ impl Chain {
     pub(in crate::model) fn end_moves(&mut self, choices: &Choices) -> Result<(), Difference> {
         self.shape.routes = choices.routes.clone();
         self.plan.had_step = choices.has_step;
+        self.plan.in_flight = choices.in_flight;
         self.plan.used.extend(choices.routes.user_chains());
         let is_ended = |number: &u64, _: &mut _| !choices.open_moves.contains(number);
         let ended: Vec<_> = self.plan.moves.extract_if(.., is_ended).collect();

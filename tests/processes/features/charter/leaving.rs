@@ -64,11 +64,6 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     assert_eq!(bravo.json("charter wind-down charlie"), json!([]));
     bravo.says("accounts show charlie/ann", 0, &["closed", "balance 0.00 GBP"]);
     let journal = std::fs::read_to_string(journal).unwrap();
-    let paid = journal
-        .lines()
-        .filter(|it| it.ends_with(",committed"))
-        .map(|it| it.split(',').nth(2).unwrap());
-    assert_eq!(paid.collect::<Vec<_>>(), ["600", "300", "900"]);
     a_returned_pay_out_is_credited_once(bravo, pay_out, &journal);
     bravo.says("books", 0, &[]);
     bravo.says("charter log", 0, &["alpha, bravo, charlie Adopt", "alpha, bravo Suspend charlie"]);
@@ -94,6 +89,11 @@ fn a_needed_member_is_not_removed(alpha: &Member, bravo: &Member) {
 }
 
 fn a_returned_pay_out_is_credited_once(bravo: &Member, pay_out: &str, journal: &str) {
+    let paid = journal
+        .lines()
+        .filter(|it| it.ends_with(",committed"))
+        .map(|it| it.split(',').nth(2).expect("an amount"));
+    assert_eq!(paid.collect::<Vec<_>>(), ["600", "300", "900"]);
     let paid = journal.lines().find(|it| it.ends_with(",committed")).expect("a pay-out");
     let returned = format!("{pay_out} --returned {}", paid.split(',').next().expect("an id"));
     bravo.says(&returned.replacen("charlie", "alpha", 1), 1, &["alpha has not left"]);

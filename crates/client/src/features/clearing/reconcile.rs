@@ -27,7 +27,7 @@ pub struct BankTotals {
 
 impl Clearing<'_> {
     /// [Resumes](Clearing::resume) if the journal has the bank's totals. From protocol version 9 on, it first
-    /// closes the lost windows without lines. It does nothing unless the scheme awaits wires.
+    /// closes the lost windows as empty. It does nothing unless the scheme awaits wires.
     ///
     /// # Errors
     /// [`WindowError`]. Nothing is ordered if the totals differ or begin too late.

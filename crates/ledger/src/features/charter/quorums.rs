@@ -34,8 +34,14 @@ impl Core {
     }
 
     /// Whether the order sends slots to a chain that may tolerate fewer faults than their present one.
+    /// Slots in flight may end up on either chain of their step.
     pub(super) fn weakens(&self, change: &ShapeChange) -> bool {
-        let mut moved = self.rules.routes.misplaced(self.ranges_moved_by(change));
+        let (ranges, in_flight) = (self.ranges_moved_by(change), self.slots_in_flight());
+        let sent_on = ranges.iter().filter_map(|range| {
+            let landing = in_flight.filter(|it| it.chain != range.chain)?;
+            Some((landing.chain, range.within(landing)?))
+        });
+        let mut moved = self.rules.routes.misplaced(ranges).chain(sent_on);
         moved.any(|(giver, range)| self.is_weaker(range.chain, giver) == Some(true))
     }
 

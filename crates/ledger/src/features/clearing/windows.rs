@@ -144,7 +144,8 @@ impl ClearingHouse {
         }
     }
 
-    /// Uses up the numbers up to `last` by windows without lines. The next window has their payments.
+    /// Uses up the numbers up to `last` by empty windows. The next window has their payments.
+    /// Each has a zero line for the agent, since a warehouse stores a window only by its lines.
     pub(super) fn close_lost(
         &mut self,
         scheme: u32,
@@ -161,8 +162,14 @@ impl ClearingHouse {
             _ => Vec::new(),
         };
         for number in kept + 1..=last {
-            let head = Window { number, opened, agent, heights: heights.clone(), members: 0 };
+            let head = Window { number, opened, agent, heights: heights.clone(), members: 1 };
             self.record(asset, None, time, ClearingEvent::WindowClosed(head));
+            let line = WindowLine {
+                window: number,
+                turnover: Turnover::default(),
+                carried: Balance::ZERO,
+            };
+            self.record(asset, Some(agent), time, ClearingEvent::WindowLine(line));
         }
     }
 

@@ -142,3 +142,18 @@ fn no_chain_is_given_up_after_it_had_slots_or_during_a_hand_over() {
         assert_eq!(codes, [RegistryConflict, RegistryConflict, StatusConflict]);
     }
 }
+
+#[test]
+fn no_merchant_lists_a_lost_chain_that_has_answered_a_recall() {
+    let (mut world, ann, shop) = scene();
+    world.add_empty_chain(NEW);
+    world.upgrade_running_chains(9);
+    world.pay(ONE, PaymentKind::Payout, shop, ann, 1);
+    world.run_due_blocks(1_000);
+    let listed = |world: &World| -> Vec<_> {
+        world.ledger(HF).merchant(&shop).unwrap().chains.iter().map(|it| it.chain).collect()
+    };
+    assert_eq!(listed(&world), [ONE, TWO, THREE, NEW]);
+    assert_eq!(world.order(ShapeChange::CancelChain(NEW)), Committed);
+    assert_eq!(listed(&world), [ONE, TWO, THREE]);
+}

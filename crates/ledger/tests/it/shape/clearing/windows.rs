@@ -206,7 +206,7 @@ fn after_a_restore_cover_that_was_wired_back_cannot_be_spent() {
     assert_eq!(it.try_to_pay(), NoHeadroom, "other chains still have the cover");
     assert_eq!(it.standing(BANK), (0, 100));
     assert_eq!([101, 100].map(|minor| it.pay(TWO, it.ben, it.zoe, minor)), [NoHeadroom, Committed]);
-    assert_eq!([it.close(2), it.close(3)], [vec![], vec![-100, 100]]);
+    assert_eq!([it.close(2), it.close(3)], [vec![0], vec![-100, 100]]);
 }
 
 #[test]

@@ -44,6 +44,11 @@ fn a_move_to_fewer_validators_needs_the_threshold_and_the_way_back_does_not() {
     assert_eq!(orders.map(|it| threshold(&world, &AdminAction::ChangeShape(it))), [1, 2]);
     world.relay();
     assert_eq!(world.resolve(&slot_to(ONE), &[BANK]), Committed);
+    world.carry(HF, ONE).unwrap();
+    world.carry(ONE, HF).unwrap();
+    let abort = AdminAction::ChangeShape(ShapeChange::AbortMove(2));
+    assert_eq!(world.resolve(&abort, &[BANK]), Committed);
+    assert_eq!([ONE, TWO].map(|it| threshold(&world, &slot_to(it))), [1, 2], "it still lands");
 }
 
 #[test]
