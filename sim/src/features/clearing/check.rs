@@ -115,6 +115,7 @@ impl ClearingChecks {
             }
         }
         self.payments.follow_slots(ledger);
+        self.payments.follow_rules(ledger);
         self.note_messages(ledger, now);
         for scheme in schemes(ledger) {
             let books = self.books.entry(scheme.asset.id).or_default();

@@ -27,6 +27,8 @@ pub(super) struct Payments {
     payers: BTreeSet<InstitutionId>,
     /// Each chain's table before its present block.
     routes: BTreeMap<ChainId, RouteTable>,
+    /// The chains that had rules with clearing before their present block.
+    counting: BTreeSet<ChainId>,
 }
 
 /// A payment belongs to the block that commits it on the chain on which it began.
@@ -113,12 +115,19 @@ impl Payments {
 
     fn commit(&mut self, ledger: &Ledger, payment: Payment) {
         let (rules, &Header { chain, height, .. }) = (ledger.rules(), ledger.header());
-        let is_counted = rules.version >= FIRST_WITH_CLEARING && rules.since < height;
+        let is_counted = self.counting.contains(&chain)
+            || rules.version >= FIRST_WITH_CLEARING && rules.since < height;
         self.paid.push(Paid { payment, chain, height, is_counted });
         let payer = self.nets.entry((payment.asset, payment.debit.institution())).or_default();
         *payer = payer.minus(payment.amount.into());
         let payee = self.nets.entry((payment.asset, payment.credit.institution())).or_default();
         *payee = payee.plus(payment.amount.into());
+    }
+
+    pub(super) fn follow_rules(&mut self, ledger: &Ledger) {
+        if ledger.rules().version >= FIRST_WITH_CLEARING {
+            self.counting.insert(ledger.chain());
+        }
     }
 
     /// A hold that was handed over ends by the time of its next chain.
