@@ -55,7 +55,10 @@ fn an_embargo_stops_captures_waiting_payouts_fees_and_issues() {
         let rules = vec![refusing(Tested::Payer, when), of_merchants, fee(it.cafe, 2)];
         assert_eq!(it.publish(of_cluster("embargo"), 1, rules), Committed);
         assert_eq!(it.pay(it.shop, eve, 30), AwaitingFunds);
-        assert_eq!(it.release(release_of(of_cluster("embargo"), 1)), Committed);
+        let release = ComplianceChange::Release(release_of(of_cluster("embargo"), 1));
+        assert_eq!(it.world.act(HF, Action::ChangeCompliance(Box::new(release))), Committed);
+        // A policy binds from the next block on, so it must arrive before the payout's funds.
+        it.world.carry(HF, ONE).unwrap();
         it.enact(of_bank("fees"), vec![fee(it.cafe, 10)]);
 
         let captured = it.pay_with(it.ann, it.cafe, 40, &terms(Purpose::Capture(hold.id)));
