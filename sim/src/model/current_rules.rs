@@ -49,6 +49,10 @@ impl Chain {
         Version::of(self.current.version)
     }
 
+    pub(crate) fn version_after_block(&self) -> u64 {
+        self.block.new_rules.iter().map(|it| it.version).fold(self.current.version, u64::max)
+    }
+
     /// Payments up to this time are too old for refunds. They stay so if the period grows.
     pub(super) fn refund_cutoff(&self) -> TimeMs {
         let cutoff = self.block.time.minus_ms(self.current.limits.refund_period_ms);

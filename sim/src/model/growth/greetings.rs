@@ -24,8 +24,7 @@ impl Chain {
 
     /// A greeting has the version that its sender has after the block.
     pub(super) fn greeting(&self, version: u64) -> Result<Note, Difference> {
-        let ordered = self.block.new_rules.iter().map(|it| it.version);
-        let own = ordered.fold(self.current.version, u64::max);
+        let own = self.version_after_block();
         let right = u32::try_from(version).ok().filter(|it| version == own && *it >= 9);
         right.map(Note::Greeting).ok_or_else(|| self.differs("a greeting", own, version))
     }

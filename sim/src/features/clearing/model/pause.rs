@@ -6,6 +6,7 @@ use tributary_types::AssetId;
 
 use crate::model::chain::Chain;
 use crate::model::difference::Difference;
+use crate::model::rules::Version;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pause {
@@ -39,10 +40,10 @@ impl Chain {
         if !self.is_hf() {
             return Ok(());
         }
-        let clearing = &self.clearing;
+        let (clearing, version) = (&self.clearing, Version::of(self.version_after_block()));
         for (&asset, books) in &clearing.books {
             let is_limited = clearing.is_enforced(asset) && clearing.issuer(asset).is_none();
-            let must = is_limited && books.agent.awaits_wires && self.version().pauses_clearing;
+            let must = is_limited && books.agent.awaits_wires && version.pauses_clearing;
             let may = must || is_limited && clearing.pause.has(asset);
             let is_right = if listed.contains(&asset) { may } else { !must };
             if !is_right {
