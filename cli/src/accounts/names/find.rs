@@ -261,6 +261,9 @@ fn next_step(wanted: &str, names: &[String]) -> String {
         others.map(|name| (typos(name), name)).filter(|(typos, _)| *typos <= TYPOS_MAX).collect();
     near.sort_unstable();
     let Some(&(fewest, _)) = near.first() else {
+        if wanted.contains('/') {
+            return "only merchants are found as INSTITUTION/NAME, so give a customer's id".into();
+        }
         return "`customers open` and `merchants open` make one".to_owned();
     };
     let nearest = near.iter().filter(|(typos, _)| *typos == fewest).map(|(_, name)| *name);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::{AdminAction, Charter, Client, Resolution};
+use tributary_client::{AdminAction, Charter, Client, Resolution, ShapeChange};
 use tributary_reports::charter::proposals::{Chains, Listed, Status};
 use tributary_reports::charter::review::{Review, state_nodes};
 use tributary_reports::charter::{ballots, words};
@@ -263,8 +263,11 @@ async fn enact(
     if listed.status == Status::Done && actions.iter().any(|it| it.charter_change().is_some()) {
         trust::applied(client, root).await?;
     }
+    let cancels_chain = actions
+        .iter()
+        .any(|it| matches!(it, AdminAction::ChangeShape(ShapeChange::CancelChain(_))));
     tell(&match (listed.status, &listed.allowed_from) {
-        (Status::Done, _) if actions.iter().any(ballots::has_nodes) => {
+        (Status::Done, _) if cancels_chain || actions.iter().any(ballots::has_nodes) => {
             "It is ordered. To go on with the nodes, repeat the proposed command without `propose`."
                 .to_owned()
         }

@@ -87,6 +87,13 @@ pub(super) async fn show(context: &ClearingContext) -> Result<()> {
     let (schemes, mut documents) = (context.schemes().await?, Vec::new());
     for scheme in &schemes {
         add_members(context, scheme, &mut rows, &mut documents).await?;
+        if context.client.clearing().awaited_wires(scheme).await?.is_some() {
+            tell(&format!(
+                "warning: the cluster was restored, so clearing of {} is paused and these figures \
+                 may lack wires, until the agent runs `clearing resume`.",
+                scheme.asset.code
+            ));
+        }
     }
     print(context.format, &rows, &documents)?;
     if context.format == Format::Table {

@@ -126,7 +126,8 @@ fn without_headroom(payment: &Payment, amount: impl std::fmt::Display) -> String
     }
     format!(
         "the paying institution has no headroom for {amount} to another institution: it needs more \
-         cover at the settlement agent, or payments from the others"
+         cover at the settlement agent, or payments from the others. After a restore, the agent \
+         must first resume clearing"
     )
 }
 
