@@ -20,7 +20,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use nix::sys::signal::Signal;
-use tributary_client::RulesError;
+use tributary_client::{RulesError, load_genesis};
+use tributary_reports::status::view::State;
 use tributary_service::Topology;
 
 use crate::connect::connect;
@@ -121,6 +122,7 @@ async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
 async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
     let deadline = Instant::now() + READY_WAIT;
     let mut started: Option<Child> = None;
+    let genesis = load_genesis(&layout.genesis())?;
     loop {
         if let Some(child) = &mut started {
             if child.try_wait()?.is_some() {
@@ -133,8 +135,18 @@ async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
         }
         // A node may leave the topology meanwhile.
         let topology = Topology::load(&layout.topology())?;
-        let states = status::process_states(layout, &topology).await;
-        let waiting = states.iter().find(|it| !it.ready && topology.observer(&it.name).is_none());
+        let mut states = status::process_states(layout, &topology).await;
+        states.retain(|it| !it.ready && topology.observer(&it.name).is_none());
+        let has_added_chain = |name: &str| {
+            let mut replicas = topology.node(name).into_iter().flat_map(|it| &it.replicas);
+            replicas.any(|it| genesis.chain(it.chain).is_none())
+        };
+        if !states.is_empty() && states.iter().all(|it| has_added_chain(&it.name)) {
+            // The view leaves out cancelled chains, which may never become ready.
+            let view = Box::pin(crate::admin::status::look(layout)).await?;
+            states.retain(|it| view.process(&it.name).is_some_and(|it| it.state != State::Ready));
+        }
+        let waiting = states.first();
         if waiting.is_none() && (started.is_some() || is_supervised(layout)) {
             return Ok(());
         }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use tokio::time::{Instant, timeout_at};
 use tributary_client::{
-    Access, AsOf, AskError, ChainEngine, ChainEvidence, ChainId, ChainOverview, Client,
-    InstitutionEntry, InstitutionId, MemberCas, RulesView, TrustList,
+    Access, AsOf, AskError, ChainEngine, ChainEvidence, ChainId, ChainOverview, ChainStatus,
+    Client, InstitutionEntry, InstitutionId, MemberCas, RulesView, TrustList,
 };
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::LedgerReport;
@@ -27,6 +27,7 @@ pub struct RouterAnswers {
     pub chains: Vec<ChainOverview>,
     /// The chains of the genesis, and those with slots.
     pub lasting: Option<Vec<ChainId>>,
+    pub cancelled: Vec<ChainId>,
     /// A limit that names no institution counts what all institutions have together.
     pub ledgers: BTreeMap<ChainId, LedgerReport>,
     pub clearing: Vec<Finding>,
@@ -54,8 +55,9 @@ pub async fn ask(
             told = of_chains => told,
         }
     };
-    let ((institutions, owners), clearing, (chains, mut ledgers, engines)) = tokio::join!(
+    let ((institutions, owners), shape, clearing, (chains, mut ledgers, engines)) = tokio::join!(
         institutions(client, deadline),
+        answer(deadline, Box::pin(client.admin().prove_shape())),
         answer(deadline, Box::pin(clearing::findings(client))),
         of_chains
     );
@@ -72,7 +74,9 @@ pub async fn ask(
         chains.unwrap_or_default(),
     );
     let first = client.genesis().chains.iter().map(|it| it.id);
+    let added = shape.flatten().into_iter().flat_map(|proof| proof.added);
     RouterAnswers {
+        cancelled: added.filter(|it| it.status == ChainStatus::Cancelled).map(|it| it.id).collect(),
         lasting: Some(first.chain(client.routes().user_chains()).collect()),
         own,
         institutions,

@@ -84,6 +84,11 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));
     findings.extend(topology::of(view));
+    findings.extend(view.cancelled.iter().map(|chain| {
+        let command = format!("tributary chains cancel {chain}");
+        let text = format!("chain {chain} is cancelled, but still in the topology: run `{command}`.");
+        Finding::warning(format!("cancelled {chain}"), text).with_command(command)
+    }));
     findings.extend_from_slice(&view.clearing);
     findings.extend(of_forecasts(view));
     let versions: BTreeSet<_> = view.active_processes().filter_map(version).collect();

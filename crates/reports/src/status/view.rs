@@ -25,6 +25,8 @@ const LAG_BLOCKS_MAX: u64 = 64;
 pub struct ClusterView {
     pub processes: Vec<ProcessView>,
     pub chains: Vec<ChainView>,
+    /// Cancelled chains that the topology still has. The view lacks them, and nodes with no other.
+    pub cancelled: Vec<ChainId>,
     /// Those with a router in the topology, and the caller's. Empty if the HF chain has not answered.
     pub institutions: Vec<InstitutionView>,
     /// As far as the caller may read it.
@@ -98,6 +100,13 @@ pub struct ReplicaView {
 impl ClusterView {
     pub(super) fn of(topology: &Topology, answers: Answers) -> Self {
         let mut processes: Vec<_> = answers.processes.into_iter().map(ProcessView::of).collect();
+        let (cancelled, live): (Vec<ChainId>, Vec<ChainId>) =
+            topology.chains().into_iter().partition(|it| answers.router.cancelled.contains(it));
+        processes.retain(|process| {
+            let node = topology.node(&process.name).filter(|it| !it.replicas.is_empty());
+            node.is_none_or(|node| node.replicas.iter().any(|it| live.contains(&it.chain)))
+        });
+        processes.iter_mut().for_each(|process| process.ignore_chains(&cancelled));
         let mut offsets: Vec<_> = processes.iter().filter_map(|it| it.clock_offset_ms).collect();
         offsets.sort_unstable();
         for offset in processes.iter_mut().filter_map(|it| it.clock_offset_ms.as_mut()) {
@@ -106,7 +115,7 @@ impl ClusterView {
         let institutions = InstitutionView::all(topology, &answers.router);
         processes.iter_mut().for_each(|process| process.check_key(&institutions));
         let chain = |chain| ChainView::of(chain, topology, &processes, &answers.router);
-        let chains: Vec<_> = topology.chains().into_iter().map(chain).collect();
+        let chains: Vec<_> = live.into_iter().map(chain).collect();
         let replicas = chains.iter().flat_map(|chain| &chain.replicas);
         let seen: BTreeSet<_> =
             replicas.filter(|it| it.report.is_some()).map(|it| &it.node).collect();
@@ -119,7 +128,8 @@ impl ClusterView {
                 process.state = State::Hidden;
             }
         }
-        let mut view = Self { processes, chains, institutions, clearing: answers.router.clearing };
+        let clearing = answers.router.clearing;
+        let mut view = Self { processes, chains, cancelled, institutions, clearing };
         view.mark_former_members(topology, answers.router.owners.as_ref());
         view
     }
@@ -205,6 +215,15 @@ impl ProcessView {
             clock_offset_ms,
             status,
             former_member: None,
+        }
+    }
+
+    fn ignore_chains(&mut self, chains: &[ChainId]) {
+        for chain in chains {
+            self.reasons.retain(|reason| !reason.starts_with(&format!("chain {chain} ")));
+        }
+        if self.state == State::NotReady && self.reasons.is_empty() {
+            self.state = State::Ready;
         }
     }
 

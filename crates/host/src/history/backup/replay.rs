@@ -14,7 +14,7 @@ use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::ArchivedBlock;
 
 use super::checkpoints::{check_all, generations, load_newest};
-use super::new_data::{NewData, end_chain};
+use super::new_data::{DataOwner, NewData, end_chain};
 use super::source::{ChainSource, check_certificate};
 use super::{Backup, BackupError, Manifest, Replayed, Report, Start};
 use super::{all_chains, invalid, system, with_added};
@@ -70,6 +70,15 @@ pub(super) fn replay(
         let mut hosts: Vec<_> = targets.iter_mut().filter(|it| it.hosts(chain)).collect();
         let (mut ledger, replayed) = replay_chain(&source, start, checks_all, &hosts)?;
         chains.insert(chain, replayed);
+        // An empty replica would start the chain anew, so it gets a state all the same.
+        if hosts.iter().any(|it| matches!(it.owner, DataOwner::Node(_)))
+            && cancelled(&genesis.added).contains(&chain)
+        {
+            warnings.push(format!(
+                "chain {chain} is cancelled, so ignore what its replicas log. Once the cluster \
+                 runs, remove them with `tributary chains cancel {chain}`"
+            ));
+        }
         anchor = anchor.or(crate::node::trust::anchor_of(&ledger));
         if chain == genesis.hf_chain() {
             let listed = manifest.topology.as_ref().map(|proof| proof.topology.serial);

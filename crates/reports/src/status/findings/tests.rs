@@ -92,6 +92,14 @@ fn each_illness_of_a_machine_is_one_finding() {
 }
 
 #[test]
+fn a_cancelled_chain_only_needs_to_be_removed() {
+    let router = RouterAnswers { cancelled: vec![ChainId::new(1)], ..Default::default() };
+    let found = findings_with(router, |it, _| it.reasons = vec!["no leader".to_owned()]);
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert!(found[0].starts_with("warning: ") && found[0].contains("chains cancel 1"));
+}
+
+#[test]
 fn a_broken_link_is_named() {
     assert_eq!(
         findings(|it, _| it.detours = [("c".to_owned(), "a".to_owned())].into()),
