@@ -13,7 +13,7 @@ use serde_json::json;
 use tributary_chain::operation::OpenMerchant;
 use tributary_client::{
     AccountId, AccountName, AccountStatus, Action, Amount, AssetId, Balance, Charter, Client,
-    Departure, FloatPolicy, Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment,
+    Departure, Detail, FloatPolicy, Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment,
     PaymentDraft, Request, SetFloat, operation, status_change, wall_clock,
 };
 use tributary_reports::currency;
@@ -41,6 +41,10 @@ struct Leftover {
     is_paid: bool,
     /// The outcome of its pay-out, if that is known.
     outcome: Option<OutcomeCode>,
+    /// What the receipt of its pay-out adds to that.
+    detail: Option<Detail>,
+    /// Whether a rule that no waiver lifts has refused its pay-out.
+    is_banned: bool,
     /// Why it cannot be closed.
     obstacle: Option<String>,
 }
@@ -76,6 +80,9 @@ pub async fn run(
                 .with_context(|| format!("cannot write to {}", journal.display()))?;
             close(client, part).await;
         }
+    }
+    if let Err(error) = mark_bans(client, &mut all).await {
+        tell(&format!("warning: cannot tell bans from limits: {error:#}"));
     }
     show(client, &all, pays_out, format)?;
     tell_remedies(name, &all);
@@ -159,6 +166,8 @@ async fn leftovers(client: &Client, leaver: InstitutionId) -> Result<Vec<Leftove
             free,
             is_paid: false,
             outcome: None,
+            detail: None,
+            is_banned: false,
             obstacle: obstacle.map(str::to_owned),
         }
     };
@@ -241,10 +250,32 @@ async fn token_issuers(
     Ok(issuers)
 }
 
+/// A ban has the same code as a limit, so this reads each refusing rule, once.
+async fn mark_bans(client: &Client, all: &mut [Leftover]) -> Result<()> {
+    let mut refused: Vec<_> =
+        all.iter_mut().filter(|it| it.outcome == Some(OutcomeCode::PolicyRefused)).collect();
+    while let Some(last) = refused.pop() {
+        let Some(Detail::Rule(id)) = last.detail else { continue };
+        let same: Vec<_> = refused.extract_if(.., |it| it.detail == last.detail).collect();
+        let named = client.compliance().name_rule(id).await?;
+        let Some(named) = named.filter(|it| it.policy.owner.is_none()) else { continue };
+        let version = client.compliance().version(named.policy, id.version).await?;
+        let rule = version.and_then(|it| it.table.rules.into_iter().nth(id.rule.into()));
+        if rule.is_some_and(|it| !it.is_limit()) {
+            for it in same.into_iter().chain([last]) {
+                it.is_banned = true;
+                it.obstacle = Some(format!("banned by {named}, which no waiver lifts"));
+            }
+        }
+    }
+    Ok(())
+}
+
 fn tell_remedies(name: AccountName, all: &[Leftover]) {
     use OutcomeCode::{ApprovalMissing, FeeAboveMaximum, InsufficientFunds, PolicyRefused};
     let has = |code: OutcomeCode| all.iter().any(|it| it.outcome == Some(code));
-    if has(PolicyRefused) || has(InsufficientFunds) || has(FeeAboveMaximum) {
+    let may_be_limit = all.iter().any(|it| it.outcome == Some(PolicyRefused) && !it.is_banned);
+    if may_be_limit || has(InsufficientFunds) || has(FeeAboveMaximum) {
         tell(&format!(
             "If a limit or fee of the cluster is the cause, use `propose -- charter waive-limits \
              {name}`. That needs rules 9 on every chain (`rules upgrade`), under which the policies \
@@ -281,6 +312,7 @@ async fn pay_out(
     for ((payer, draft), result) in payers.into_iter().zip(&drafts).zip(results) {
         outcomes += &line(draft, result.as_ref().map_or("unknown", |it| it.receipt.code.as_str()));
         payer.outcome = result.as_ref().ok().map(|it| it.receipt.code);
+        payer.detail = result.as_ref().ok().map(|it| it.receipt.detail());
         let reason = failure(result).map(|it| format!("see `payments show {}`: {it}", draft.id()));
         payer.is_paid = reason.is_none();
         payer.obstacle = reason.or(payer.obstacle.take());
