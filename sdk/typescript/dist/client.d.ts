@@ -6,8 +6,9 @@ import type * as m from "./models.js";
  */
 export declare class Client {
     #private;
-    constructor(url: string, apiKey: string, { deadlineMs }?: {
+    constructor(url: string, apiKey: string, { deadlineMs, final }?: {
         deadlineMs?: number | undefined;
+        final?: boolean | undefined;
     });
     pay(key: string, payment: m.NewPayment): Promise<m.Payment>;
     /**

@@ -10,10 +10,10 @@ const RECONNECT_MS = 1_000;
  */
 export class Client {
     #call;
-    constructor(url, apiKey, { deadlineMs = 60_000 } = {}) {
+    constructor(url, apiKey, { deadlineMs = 60_000, final = false } = {}) {
         if (!/^https?:\/\//.test(url))
             throw new TypeError("the URL must begin with https:// or http://");
-        this.#call = (signal) => new Call(url.replace(/\/$/, ""), apiKey, deadlineMs, signal);
+        this.#call = (signal) => new Call(url.replace(/\/$/, ""), apiKey, deadlineMs, signal, final);
     }
     async pay(key, payment) {
         return this.#move(target("POST /v1/payments"), key, payment);

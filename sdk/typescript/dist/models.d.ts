@@ -874,6 +874,7 @@ export interface Problem {
     outcome: Outcome;
     status: number;
     title: string;
+    cause?: string | null;
     detail: string;
     fees?: Array<Fee> | null;
     fees_missing?: boolean | null;
@@ -1139,6 +1140,7 @@ export interface Withdrawal {
     is_recovered: boolean;
     metadata?: Record<string, string> | null;
     payment?: string | null;
+    rebooking_refusal?: string | null;
     reference: string;
     reference_text?: string | null;
     replayed: boolean;

@@ -22,8 +22,9 @@ export declare class Call {
     private readonly url;
     private readonly apiKey;
     private readonly signal?;
+    private readonly wantsFinal;
     mayHaveExecuted: boolean;
-    constructor(url: string, apiKey: string, deadlineMs: number, signal?: AbortSignal | undefined);
+    constructor(url: string, apiKey: string, deadlineMs: number, signal?: AbortSignal | undefined, wantsFinal?: boolean);
     repeat<T>(attempt: () => Promise<T>, isRepeatable?: boolean): Promise<T>;
     bytes(request: Request): Promise<Uint8Array>;
     json<T>(request: Request): Promise<T>;

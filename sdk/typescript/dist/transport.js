@@ -76,12 +76,14 @@ export class Call {
     url;
     apiKey;
     signal;
+    wantsFinal;
     mayHaveExecuted = false;
     #deadline;
-    constructor(url, apiKey, deadlineMs, signal) {
+    constructor(url, apiKey, deadlineMs, signal, wantsFinal = false) {
         this.url = url;
         this.apiKey = apiKey;
         this.signal = signal;
+        this.wantsFinal = wantsFinal;
         this.#deadline = performance.now() + deadlineMs;
     }
     async repeat(attempt, isRepeatable = true) {
@@ -121,6 +123,8 @@ export class Call {
         const { method, path } = request;
         const body = request.body === undefined ? undefined : encode(request.body);
         const headers = new Headers({ authorization: `Bearer ${this.apiKey}`, "content-type": "application/json" });
+        if (this.wantsFinal)
+            headers.set("prefer", "final");
         for (const [name, value] of Object.entries(request.headers ?? {})) {
             // `fetch` sends each character as one byte, and the gateway reads UTF-8.
             headers.set(name, Buffer.from(value).toString("latin1"));

@@ -1000,6 +1000,7 @@ export interface Problem {
   outcome: Outcome;
   status: number;
   title: string;
+  cause?: string | null;
   detail: string;
   fees?: Array<Fee> | null;
   fees_missing?: boolean | null;
@@ -1306,6 +1307,7 @@ export interface Withdrawal {
   is_recovered: boolean;
   metadata?: Record<string, string> | null;
   payment?: string | null;
+  rebooking_refusal?: string | null;
   reference: string;
   reference_text?: string | null;
   replayed: boolean;
