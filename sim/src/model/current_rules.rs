@@ -15,6 +15,8 @@ pub(crate) struct CurrentRules {
     pub(crate) version: u64,
     /// The block that set the version.
     pub(crate) since: BlockHeight,
+    /// The last block without clearing.
+    pub(crate) counts_after: BlockHeight,
     pub(crate) limits: TermLimits,
     /// The refund cutoff when the operator last set the limits.
     refund_floor: TimeMs,
@@ -82,6 +84,9 @@ impl Chain {
                 (current.version, current.since) = (set.version, self.block.height);
             }
             current.limits = set.limits.unwrap_or(current.limits);
+            if self.version().has_clearing && !before.has_clearing {
+                self.current.counts_after = self.block.height;
+            }
             if self.version().has_sealed_pages && !before.has_sealed_pages {
                 self.current.raise_limits();
                 self.terms.issuer_keys_until = self.issuer_keys_until(self.terms.keys.values());

@@ -164,9 +164,8 @@ impl Chain {
     }
 
     fn enter_opening(&mut self, Opening { chains, assets }: &Opening) -> Result<(), Refused> {
-        let are_known = chains
-            .iter()
-            .all(|it| self.channels.contains_key(&it.0) || *it == (self.id, self.current.since));
+        let own = (self.id, self.current.counts_after);
+        let are_known = chains.iter().all(|it| self.channels.contains_key(&it.0) || *it == own);
         let ascend = chains.windows(2).all(|it| it[0].0 < it[1].0)
             && assets.windows(2).all(|it| it[0].0.id < it[1].0.id);
         require(are_known && ascend && !chains.is_empty(), Malformed)?;
