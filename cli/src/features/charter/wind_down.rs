@@ -13,8 +13,8 @@ use serde_json::json;
 use tributary_chain::operation::OpenMerchant;
 use tributary_client::{
     AccountId, AccountName, AccountStatus, Action, Amount, AssetId, Balance, Charter, Client,
-    Departure, Detail, FloatPolicy, Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode, Payment,
-    PaymentDraft, Request, SetFloat, operation, status_change, wall_clock,
+    Departure, Detail, FloatPolicy, Hold, InstitutionId, ItemResult, MerchantView, OutcomeCode,
+    Payment, PaymentDraft, Request, SetFloat, operation, status_change, wall_clock,
 };
 use tributary_reports::currency;
 use tributary_routing::placement::place;

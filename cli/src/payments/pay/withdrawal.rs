@@ -242,7 +242,7 @@ async fn tell_if_frozen(client: &Client, account: AccountId) {
 fn explained(error: anyhow::Error, command: &WithdrawalCommand) -> anyhow::Error {
     let advice = match command {
         WithdrawalCommand::Create(_) => {
-            "use a new --idempotency-key, unless `withdrawals list --lost` has it"
+            "use a new --idempotency-key. After a restore, first check `withdrawals list --lost`"
         }
         WithdrawalCommand::Return { .. } => {
             "remove the cause and repeat the command. Until then the money is owed to the account"

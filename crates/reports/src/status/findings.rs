@@ -86,7 +86,8 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     findings.extend(topology::of(view));
     findings.extend(view.cancelled.iter().map(|chain| {
         let command = format!("tributary chains cancel {chain}");
-        let text = format!("chain {chain} is cancelled, but still in the topology: run `{command}`.");
+        let text =
+            format!("chain {chain} is cancelled, but still in the topology: run `{command}`.");
         Finding::warning(format!("cancelled {chain}"), text).with_command(command)
     }));
     findings.extend_from_slice(&view.clearing);
