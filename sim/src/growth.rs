@@ -133,6 +133,9 @@ impl Context {
             ChainStatus::Cancelled => "growth: chain cancelled",
         };
         self.note(Place::World, chain.id.get(), what, [0, 0]);
+        if chain.status == ChainStatus::Cancelled {
+            self.schedule_switch_off(chain.id);
+        }
     }
 
     fn install_nodes(&mut self, chain: ChainId) {

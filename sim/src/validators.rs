@@ -73,8 +73,9 @@ impl Context {
         }
         let has_leaving = !roster.leaving.is_empty();
         added.for_each(|validator| self.set_up(chain, validator));
-        if has_leaving && !ledger.validators_view().uninformed.iter().any(|it| self.is_active(*it))
-        {
+        // No peer hears a cancelled chain, so none acknowledges its new set.
+        let is_awaited = |peer: &ChainId| self.is_active(*peer) && !self.is_abandoned(chain);
+        if has_leaving && !ledger.validators_view().uninformed.iter().any(is_awaited) {
             self.schedule_switch_off(chain);
         }
     }
@@ -98,7 +99,7 @@ impl Context {
         self.after(delay_us, Event::Start { node });
     }
 
-    fn schedule_switch_off(&mut self, chain: ChainId) {
+    pub(crate) fn schedule_switch_off(&mut self, chain: ChainId) {
         let leaving = self.rosters.get_mut(&chain).map(|it| std::mem::take(&mut it.leaving));
         for validator in leaving.unwrap_or_default() {
             let delay_us = self.process_prng.below(SWITCH_OFF_US_MAX);

@@ -135,11 +135,6 @@ fn unequal(cluster: &ClusterView<'_>) -> Option<String> {
             return Some(format!("{} does not run", node.place()));
         }
         for (chain, hosted) in &node.hosted {
-            // No peer acknowledges such a chain's new set, so the former validator is left running.
-            if context.is_abandoned(*chain) && context.rosters[chain].now.has_left(hosted.validator)
-            {
-                continue;
-            }
             *alive.entry(*chain).or_insert(0) += 1;
             let (status, highest) = (hosted.replica.status(), context.checks.height(*chain));
             if status.recovering_lost_disk {
