@@ -56,5 +56,5 @@ fn under_raft() {
 
 #[test]
 fn with_a_switch_to_bft() {
-    check(Engine::Switch, 1, &["bft: block"]);
+    check(Engine::Switch, 2, &["bft: block"]);
 }
