@@ -61,11 +61,12 @@ impl Withdrawals<'_> {
         step: PaymentKind,
     ) -> Result<Option<ProvedPayment>> {
         let Some(cutoff) = self.client.corrects_after(of.account).await? else { return Ok(None) };
-        let proof = match step {
-            PaymentKind::Issue => self.read_proof(of).await?,
+        let fresh = if step == PaymentKind::Issue { self.read_proof(of).await? } else { None };
+        let proof = match fresh {
+            Some(proof) => Some(proof),
             // No bank has paid it, so it is a new payment, even if a failed mark has left a proof.
-            _ if of.sent.is_none() => None,
-            _ => {
+            None if of.sent.is_none() => None,
+            None => {
                 let stored = self.database.withdrawal_proof(&of.id.to_string()).await?;
                 stored.map(|it| decode_exact(&it)).transpose().map_err(|error| {
                     tributary_database::Error::Damaged(format!("the proof of {}: {error}", of.id))
@@ -84,7 +85,7 @@ impl Withdrawals<'_> {
             Err(error) => return Err(error.into()),
         };
         tracing::warn!(
-            "{} has no proof ({reason}), so policies apply to its return or rebooking",
+            "{} has no proof ({reason}), so policies may apply to its return or rebooking",
             of.id
         );
         Ok(None)

@@ -2,6 +2,7 @@
 
 use tributary_chain::AccountStatus::{Closed, Frozen};
 use tributary_chain::regulator::Measure::Block;
+use tributary_chain::set_rules::TermLimits;
 use tributary_types::Link;
 
 use super::*;
@@ -57,6 +58,29 @@ fn a_return_passes_policies_freezes_blocks_and_closings_once() {
     assert_eq!([ann, ben, shop].map(|account| it.has(account)), [1_000, 1_000, 50]);
     assert_eq!([ann, ben].map(|account| it.pay(account, it.cafe, 1)), [DebitAccountFrozen; 2]);
     it.withdraw_proved(shop, 50);
+}
+
+#[test]
+fn a_late_return_needs_a_longer_refund_period_or_an_exemption() {
+    let mut it = Wallets::with_court();
+    it.allow_corrections();
+    let (ann, ben) = (it.ann, it.ben);
+    let [late, kept] = [ann, ben].map(|account| it.withdraw_proved(account, 1_000));
+    let limits = Some(TermLimits { refund_period_ms: 400 * DAY_MS, ..TermLimits::default() });
+    let longer = Action::SetRules(SetRules { chain: TWO, version: 9, limits });
+    assert_eq!(it.world.act(TWO, longer), Committed);
+    assert_eq!(it.world.set_account(TWO, ben, Closed), Committed);
+    let when = Conditions { without_tags: vec!["owed".parse().unwrap()], ..pounds() };
+    it.enact(of_cluster("limits"), vec![refusing(Tested::Payee, when)]);
+    it.pass_days(399);
+    let plain = (late.0, None);
+    assert_eq!(
+        [&kept, &kept, &late, &plain].map(|one| it.bounce(one).code),
+        [Committed, RefundExceedsPayment, RefundPeriodOver, CreditAccountFrozen]
+    );
+    assert_eq!(it.set_profile(ann, None, &["owed"]), Committed);
+    assert_eq!(it.bounce(&plain).code, Committed);
+    it.finish();
 }
 
 #[test]
