@@ -89,7 +89,13 @@ impl From<OutcomeCode> for ProblemType {
             // These are no refusals, and are not in the catalogue.
             Committed | Pending | Held | Voided => (402, Outcome::Refused),
         };
-        Self { code: code.as_str(), status, title: code.reason(), outcome }
+        let title = match code {
+            OutcomeCode::RegistryConflict => {
+                "the payment was cancelled, or the change contradicts an earlier one"
+            }
+            _ => code.reason(),
+        };
+        Self { code: code.as_str(), status, title, outcome }
     }
 }
 

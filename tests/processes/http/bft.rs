@@ -76,6 +76,7 @@ fn a_cancellation_is_final(cluster: &Cluster, api: &Api, unsigned: &Value) {
     api.send("POST", "/v1/payments", &headers, &unsigned.to_string())
         .is(402, &json!({"outcome": "refused", "cause": "owner_signature_missing"}));
     api.pay("6", unsigned).has_problem(402, "registry_conflict");
+    assert!(api.pay("6", unsigned).field("title").starts_with("the payment was cancelled"));
     let batch = json!([with(unsigned.clone(), &json!({"idempotency_key": "7"}))]).to_string();
     let reply = api.send("POST", "/v1/payments", &headers[1..], &batch).is(207, &json!({}));
     assert_eq!(reply.json["results"][0]["problem"]["cause"], "owner_signature_missing");
