@@ -33,7 +33,7 @@ const IN_TABLE: &[&str] = &["rule", "then", "account", "payments", "amount", "fe
 const APPROXIMATE: &str = "This is an estimate. It tests only this file, and only payments that were \
     accepted. What it refuses does not count towards the totals, but balances stay as they really \
     were, with held money in them. It takes every approval as given, and every fee as payable. \
-    It tests no issuer and no capture, and counts no fee towards the totals.";
+    It tests no issuer and no capture. Its fees count towards the totals only with --own.";
 const WITHOUT_PROFILES: &str =
     "A member's warehouse has no levels and tags, so every account has level 0 and no tags here.";
 
@@ -41,6 +41,9 @@ const WITHOUT_PROFILES: &str =
 pub struct TryArguments {
     /// The rules, as TOML.
     file: PathBuf,
+    /// Try it as your institution's own policy, whose fees count towards limits.
+    #[arg(long)]
+    own: bool,
     #[command(flatten)]
     period: Period,
     #[command(flatten)]
@@ -63,8 +66,10 @@ pub async fn run(
     let rules = file::compile(client, &arguments.file, format).await?;
     let scope = arguments.scope.over(client, Scope::default()).await?;
     let location = arguments.store.map_or_else(|| local_store(&Layout::new(root)), Ok)?;
+    let owner = arguments.own.then(|| client.institution());
+    let policy = PolicyId { owner, name: "trial".parse()? };
     let tried = rules.clone();
-    let read = move || read(&location, cluster, &tried, scope, &period);
+    let read = move || read(&location, cluster, policy, &tried, scope, &period);
     let (replay, summary) = tokio::task::spawn_blocking(read).await??;
     report(client, root, &rules, (&replay, &summary), arguments.limit, format).await
 }
@@ -139,11 +144,11 @@ async fn report(
 fn read(
     location: &Location,
     cluster: Hash,
+    policy: PolicyId,
     rules: &[Rule],
     scope: Scope,
     period: &Range<TimeMs>,
 ) -> Result<(Replay, Summary)> {
-    let policy = PolicyId { owner: None, name: "trial".parse()? };
     let release = Release { policy, scope, version: Some(1), canary: None };
     let table = PolicyVersion { policy, version: 1, rules: rules.to_vec() };
     let (released, store) =

@@ -192,9 +192,11 @@ impl Replay {
         let ((account, side), amount) = (tested_account(tested, legs), sum_of(legs));
         let is_in_force = self.period.contains(&time);
         if ruling.refusal.is_none() || !is_in_force {
+            let counts_fee = is_in_force && self.policy.release.policy.owner.is_some();
+            let fee = if counts_fee { ruling.fee_sum().get() } else { 0 };
             let customer = self.customers.entry(account).or_default();
             for total in [&mut customer.today[side], &mut customer.month[side]] {
-                *total = total.saturating_add(amount);
+                *total = total.saturating_add(amount).saturating_add(fee);
             }
         }
         let approvals = ruling.approvals.iter().map(|it| (it.0, Amount::ZERO));
@@ -300,13 +302,17 @@ mod tests {
         }
     }
 
-    /// The place, the account and the fees of each rule that applies. Ann has 115 before.
-    fn findings(rules: Vec<Rule>, legs: [Payment; 2]) -> Vec<(u8, AccountId, Balance)> {
-        let policy = PolicyId { owner: None, name: "trial".parse().unwrap() };
+    fn replay_of(owner: Option<InstitutionId>, rules: Vec<Rule>) -> Replay {
+        let policy = PolicyId { owner, name: "trial".parse().unwrap() };
         let release = Release { version: Some(1), ..Release::withdrawal(policy) };
         let released =
             ReleasedPolicy::new(release, vec![PolicyVersion { policy, version: 1, rules }]);
-        let mut replay = Replay::new(released, Scope::Cluster, TIME..TIME.plus_ms(1));
+        Replay::new(released, Scope::Cluster, TIME..TIME.plus_ms(1))
+    }
+
+    /// The place, the account and the fees of each rule that applies. Ann has 115 before.
+    fn findings(rules: Vec<Rule>, legs: [Payment; 2]) -> Vec<(u8, AccountId, Balance)> {
+        let mut replay = replay_of(None, rules);
         replay.customers.entry(ann()).or_default().balance = 115;
         let receipt = Receipt {
             code: OutcomeCode::Committed,
@@ -330,6 +336,18 @@ mod tests {
 
     fn of_ann(place: u8, fees: u128) -> Vec<(u8, AccountId, Balance)> {
         vec![(place, ann(), Balance::from(Amount::new(fees)))]
+    }
+
+    #[test]
+    fn only_an_own_fee_within_the_period_counts_as_paid() {
+        let (own, legs) = (Some(ann().institution()), [exchange(ann(), false)[0]]);
+        let cases = [(None, TIME, 100), (own, TIME.minus_ms(1), 100), (own, TIME, 103)];
+        for (owner, time, paid) in cases {
+            let mut replay = replay_of(owner, vec![fee(PaymentKind::Payment, 3)]);
+            let ruling = replay.rule_on(Tested::Payer, &legs, time);
+            replay.record(Tested::Payer, &legs, time, &ruling);
+            assert_eq!(replay.customers[&ann()].today, [paid, 0]);
+        }
     }
 
     /// The whole exchange is a transfer, and Ann's leg is a payment.
