@@ -54,8 +54,10 @@ fn a_webhook_answers_messages_and_another_gateway_takes_over() {
         (&json!(true), &json!("/w=="))
     );
     send(&api, json!({"id": "18"})).has_problem(504, "no_answer");
-    wait_until("the failure shows", WAIT, || api.get(&path).json["status"] == "failing");
-    assert_eq!(api.get(&format!("{path}/deliveries")).json["data"][0]["status"], 500);
+    // The gateway writes the webhook's status first, and then its log.
+    let last = || api.get(&format!("{path}/deliveries")).json["data"][0].clone();
+    wait_until("the failure is logged", WAIT, || last()["status"] == 500);
+    assert_eq!(api.get(&path).json["status"], "failing");
 
     let mut second = Api::start(&cluster, LOOPBACK);
     second.key = key;
