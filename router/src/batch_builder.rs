@@ -46,8 +46,7 @@ pub(crate) struct BatchBuilder {
     /// Canonical bytes of `joined`.
     pub bytes: usize,
     pub is_urgent: bool,
-    pub needs_version_8: bool,
-    pub cancels: bool,
+    pub needed_version: u64,
 }
 
 /// What is left of a part once its items are in `joined`.
@@ -86,8 +85,7 @@ impl BatchBuilder {
         }
         let (operations, payments) = (part.operations.len(), part.payments.len());
         self.is_urgent |= urgency == Urgency::EndsPause;
-        self.needs_version_8 |= summary.terms.need_version_8;
-        self.cancels |= summary.terms.has_cancellation;
+        self.needed_version = self.needed_version.max(summary.terms.needed_version);
         self.bytes += summary.bytes;
         self.terms_bytes += summary.terms.bytes_max;
         self.payments_and_legs += payments + summary.terms.further_legs;

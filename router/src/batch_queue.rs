@@ -90,10 +90,8 @@ pub struct BatchSender {
     gauge: Gauge,
     /// Whether the chain has executed a batch with terms.
     takes_terms: bool,
-    /// Whether the chain has executed terms that need protocol version 8.
-    has_version_8: bool,
-    /// Whether the chain has executed a cancellation.
-    takes_cancellations: bool,
+    /// The highest protocol version that the terms of an executed batch have needed.
+    known_version: u64,
     /// Whether the chain is known to support aliases of idempotency keys.
     takes_key_aliases: bool,
     in_flight: JoinSet<FinishedBatch>,
@@ -108,8 +106,7 @@ pub struct BatchSender {
 struct FinishedBatch {
     is_executed: bool,
     has_terms: bool,
-    needs_version_8: bool,
-    cancels: bool,
+    needed_version: u64,
     took: Duration,
     pause_end: Instant,
 }
@@ -144,8 +141,7 @@ impl BatchQueue {
             routes: None,
             gauge,
             takes_terms: false,
-            has_version_8: false,
-            takes_cancellations: false,
+            known_version: 0,
             takes_key_aliases: false,
             in_flight: JoinSet::new(),
             earlier: EarlierBatches::default(),
@@ -190,8 +186,8 @@ impl BatchQueue {
 impl BatchSender {
     fn must_go_alone(&self, QueuedPart { part, summary, .. }: &QueuedPart) -> bool {
         // The summary saves a pass over the terms.
-        part.must_go_alone(self.takes_terms, self.has_version_8 || !summary.terms.need_version_8)
-            || summary.terms.has_cancellation && !self.takes_cancellations
+        summary.terms.needed_version > self.known_version
+            || part.must_go_alone(self.takes_terms, true)
     }
 
     /// The most transfers that the part has for one other chain.
@@ -256,12 +252,10 @@ impl BatchSender {
         if batch.is_executed {
             self.last_took = batch.took;
             self.takes_terms |= batch.has_terms;
-            self.has_version_8 |= batch.needs_version_8;
-            self.takes_cancellations |= batch.cancels;
+            self.known_version = self.known_version.max(batch.needed_version);
         } else {
             // The chain may have been restored from a backup with older rules.
-            (self.takes_key_aliases, self.has_version_8) = (false, false);
-            self.takes_cancellations = false;
+            (self.takes_key_aliases, self.known_version) = (false, 0);
         }
     }
 
@@ -277,8 +271,8 @@ impl BatchSender {
                 return metric::set(&self.gauge, self.capacity.taken());
             }
         };
-        let (has_terms, needs_version_8, cancels) =
-            (!builder.joined.terms.is_empty(), builder.needs_version_8, builder.cancels);
+        let (has_terms, needed_version) =
+            (!builder.joined.terms.is_empty(), builder.needed_version);
         let Some((batch, parts)) = builder.sign(self.chain.id(), &self.signer).await else {
             return metric::set(&self.gauge, self.capacity.taken());
         };
@@ -297,7 +291,7 @@ impl BatchSender {
             metric::set(&gauge, capacity.taken());
             let took = begin.elapsed();
             let pause_end = begin + took + pause_after(request_count, took);
-            FinishedBatch { is_executed, has_terms, needs_version_8, cancels, took, pause_end }
+            FinishedBatch { is_executed, has_terms, needed_version, took, pause_end }
         });
     }
 

@@ -1,6 +1,6 @@
 //! What limits and versions ask about a list of terms. Lists are large, so it is found in one pass.
 
-use super::PaymentTerms;
+use super::{PaymentTerms, Purpose};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TermsSummary {
@@ -8,9 +8,9 @@ pub struct TermsSummary {
     pub bytes_max: usize,
     /// As [`super::further_legs`].
     pub further_legs: usize,
-    /// As [`super::need_version_8`].
-    pub need_version_8: bool,
-    pub has_cancellation: bool,
+    /// The protocol version that the terms need, if it is 8 or later. Otherwise 0.
+    pub needed_version: u64,
+    pub has_refund: bool,
     /// As [`super::is_in_order`].
     pub is_in_order: bool,
 }
@@ -23,8 +23,12 @@ impl TermsSummary {
         for PaymentTerms { payment, terms } in list {
             summary.bytes_max += terms.bytes_max();
             summary.further_legs += terms.further_legs();
-            summary.need_version_8 |= terms.need_version_8();
-            summary.has_cancellation |= terms.cancellation.is_some();
+            if terms.cancellation.is_some() {
+                summary.needed_version = summary.needed_version.max(9);
+            } else if terms.need_version_8() {
+                summary.needed_version = summary.needed_version.max(8);
+            }
+            summary.has_refund |= matches!(terms.purpose, Purpose::Refund(_));
             summary.is_in_order &= last < Some(*payment) && (*payment as usize) < payments;
             last = Some(*payment);
         }
@@ -37,7 +41,7 @@ mod tests {
     use tributary_types::codec::{Encode as _, Reader};
 
     use super::*;
-    use crate::terms::{self, CallerKey, Purpose, Terms};
+    use crate::terms::{self, CallerKey, Terms};
 
     #[test]
     fn one_pass_finds_the_same_as_separate_ones() {
@@ -52,7 +56,7 @@ mod tests {
             let summary = TermsSummary::of(&list, 3);
             assert_eq!(summary.is_in_order, terms::is_in_order(&list, 3));
             assert_eq!(summary.bytes_max, terms::bytes_max(&list));
-            assert_eq!(summary.has_cancellation, indexes.contains(&3));
+            assert_eq!(summary.needed_version, if indexes.contains(&3) { 9 } else { 0 });
             for entry in &list {
                 assert_eq!(entry.to_bytes()[4..], entry.terms.to_bytes()[..]);
                 entry.encode(&mut bytes);

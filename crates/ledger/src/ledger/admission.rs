@@ -85,7 +85,7 @@ impl Ledger {
         if expected != found {
             return Err(AdmissionError::WrongChain { expected, found });
         }
-        check_batch_limits(batch)?;
+        let terms = check_batch_limits(batch)?;
         let (institution, key) = (batch.institution, batch.key);
         if !self.registry().has_key(institution, &key) {
             return Err(AdmissionError::UnknownKey { institution, key });
@@ -93,8 +93,8 @@ impl Ledger {
         if self.core.awaits_registry() {
             return Err(AdmissionError::NoRegistry);
         }
-        self.admit_new_forms(batch)?;
-        if self.has_misrouted_return(batch) {
+        self.admit_new_forms(batch, terms)?;
+        if terms.has_refund && self.has_misrouted_return(batch) {
             return Err(AdmissionError::MisroutedReturn);
         }
         Ok(())
@@ -121,7 +121,7 @@ impl Ledger {
 
     /// An older program stops at a block that it cannot decode. So until the rules are upgraded,
     /// only the operator's upgrade itself may bring a new form into a block.
-    fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
+    fn admit_new_forms(&self, batch: &Batch, terms: TermsSummary) -> Result<(), AdmissionError> {
         for operation in &batch.operations {
             if let Action::SetRules(_) = operation.action {
                 // Only the block's time can tell whether a resolution allows it.
@@ -152,9 +152,9 @@ impl Ledger {
             return Err(AdmissionError::OldRules { chain, version });
         }
         if !self.core.rules.version.has_cancellations
-            && batch.terms.iter().any(|it| it.terms.cancellation.is_some())
+            && terms.needed_version > RULES_OF_THIRD_RELEASE
         {
-            return Err(AdmissionError::NeedsRules { chain, needed: 9 });
+            return Err(AdmissionError::NeedsRules { chain, needed: terms.needed_version });
         }
         if !self.core.rules.version.has_key_aliases
             && batch.terms.iter().any(|entry| entry.terms.has_key_alias())
@@ -196,7 +196,7 @@ impl Ledger {
 /// # Errors
 /// [`AdmissionError`] for the first limit that is exceeded.
 pub fn check_body_limits(body: &Body, bytes: usize) -> Result<(), AdmissionError> {
-    body.batches.iter().try_for_each(check_batch_limits)?;
+    body.batches.iter().try_for_each(|batch| check_batch_limits(batch).map(drop))?;
     if body.batches.len() + body.deliveries.len() <= 1 {
         return Ok(());
     }
@@ -205,7 +205,7 @@ pub fn check_body_limits(body: &Body, bytes: usize) -> Result<(), AdmissionError
     check_count("bytes with the rest of its block", bytes, BODY_BYTES_MAX + BODY_FRAME_BYTES_MAX)
 }
 
-fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
+fn check_batch_limits(batch: &Batch) -> Result<TermsSummary, AdmissionError> {
     if batch.outcome_count() == 0 {
         return Err(AdmissionError::Empty);
     }
@@ -227,13 +227,14 @@ fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
     check_count("bytes of terms", terms.bytes_max, BATCH_TERMS_BYTES_MAX)?;
     // Each quote counts as an additional leg.
     if terms.further_legs == 0 {
-        return Ok(());
+        return Ok(terms);
     }
     let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
     let quotes =
         batch.terms.iter().filter_map(|it| Some(it.terms.purpose.exchange()?.quotes.len()));
     check_count("quotes in one exchange", quotes.max().unwrap_or(0), QUOTES_MAX)?;
-    check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
+    check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)?;
+    Ok(terms)
 }
 
 fn check_count(what: &str, found: usize, limit: usize) -> Result<(), AdmissionError> {
