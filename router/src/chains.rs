@@ -1,6 +1,6 @@
 //! The chains that the router reaches: all that the topology names. It follows changes of the topology.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -105,15 +105,17 @@ impl ChainStarter {
     }
 }
 
-/// Asks the HF chain for as long as the router has an added chain without slots.
+/// Asks the HF chain for as long as the router has an added chain that it has never seen with slots.
 pub(crate) async fn follow_cancelled(
     handler: Arc<FrontEndHandler>,
     hf_chain: Arc<ChainClient>,
 ) -> Infallible {
+    let mut had_slots = BTreeSet::<ChainId>::new();
     loop {
         tokio::time::sleep(CANCELLED_INTERVAL).await;
-        let has_doubt =
-            handler.queues.borrow().keys().any(|it| handler.routes.may_be_cancelled(*it));
+        had_slots.extend(handler.routes.in_use().table().user_chains());
+        let has_doubt = (handler.queues.borrow().keys())
+            .any(|it| !had_slots.contains(it) && handler.routes.may_be_cancelled(*it));
         if has_doubt {
             handler.routes.learn_cancelled(&hf_chain).await;
         }
