@@ -16,6 +16,8 @@
 //! measures. A search notes the times of every block that it reads. So if a search is given up, the
 //! next one for the id is shorter.
 
+use std::cell::Cell;
+
 use memchr::memmem::Finder;
 use tributary_chain::policy::ruling::FEES_MAX;
 use tributary_ledger::is_remembered;
@@ -46,6 +48,9 @@ pub struct Search<'a> {
     id: PaymentId,
     finder: Finder<'static>,
     is_wanted: &'a dyn Fn() -> bool,
+    /// Whether a searched block has a pending payment whose fee would have the id. Both ids have
+    /// the same time, and so the same window.
+    may_be_fee: Cell<bool>,
 }
 
 /// One outcome of the id.
@@ -63,7 +68,7 @@ impl<'a> Search<'a> {
     #[must_use]
     pub fn new(reader: &'a BlockReader, id: PaymentId, is_wanted: &'a dyn Fn() -> bool) -> Self {
         let finder = Finder::new(&id.to_be_bytes()).into_owned();
-        Self { reader, id, finder, is_wanted }
+        Self { reader, id, finder, is_wanted, may_be_fee: Cell::new(false) }
     }
 
     /// The latest outcome of the id in blocks up to `last`, if there is one.
@@ -73,6 +78,7 @@ impl<'a> Search<'a> {
     pub fn run(&self, window: IdWindow, last: BlockHeight) -> Result<Option<Position>, ReadError> {
         let first = self.first_outcome(window, last)?;
         if first.is_none_or(|hit| hit.is_late)
+            && self.may_be_fee.get()
             && let Some(fee) = self.late_fee(window, last)?
         {
             return Ok(Some(fee.position));
@@ -193,6 +199,7 @@ impl<'a> Search<'a> {
     fn look(&self, height: BlockHeight) -> Result<Vec<Hit>, ReadError> {
         self.require_caller()?;
         if let Some(block) = self.reader.cached(height) {
+            self.note_pending(&block);
             let hits = self.hits_in(&block);
             if hits.is_empty() {
                 self.reader.note_ids(height, IdTimes::of(&block));
@@ -205,7 +212,16 @@ impl<'a> Search<'a> {
             || self.finder.find(&stored.outcomes).is_some();
         let block = Block::decode(&stored)?;
         self.reader.note_ids(height, IdTimes::of(&block));
+        self.note_pending(&block);
         Ok(if occurs { self.hits_in(&self.reader.keep(block)) } else { Vec::new() })
+    }
+
+    fn note_pending(&self, block: &Block) {
+        for payment in (0..).take(FEES_MAX).map(|number| self.id.of_fee(number)) {
+            if block.outcomes_of(&payment).any(|(.., receipt)| receipt.code.is_pending()) {
+                self.may_be_fee.set(true);
+            }
+        }
     }
 
     fn require_caller(&self) -> Result<(), ReadError> {
@@ -391,9 +407,8 @@ mod tests {
             (found, reads.get())
         };
         let unknown = PaymentId::new(TimeMs::new(997), [8; 10]);
-        // The id could be either fee of a payment, which adds two short searches.
-        assert_eq!(find(unknown), (None, 13 + 2 * 2), "the window and the block before it");
-        assert_eq!(find(unknown), (None, 3 * 2), "the first again, and the one with near ids");
+        assert_eq!(find(unknown), (None, 13), "the window and the block before it");
+        assert_eq!(find(unknown), (None, 2), "the first again, and the one with near ids");
         assert_eq!(find(id(1_000)).0, position(10, 0));
     }
 
