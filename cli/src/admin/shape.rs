@@ -95,7 +95,7 @@ pub enum ChainCommand {
     Cancel {
         /// Its id.
         chain: ChainId,
-        /// The chain is active, and has lost its quorum for good. It needs protocol version 9.
+        /// The chain is active, and has permanently lost its quorum. It needs protocol version 9.
         #[arg(long)]
         lost: bool,
     },

@@ -113,7 +113,7 @@ pub(crate) struct RulesVersion {
     /// The cluster's policies bind own fees, which count towards limits, and issues to other
     /// institutions. Its embargoes also bind captures, waiting refunds and its own fee.
     pub(crate) tests_all_movements: bool,
-    /// A payment that another chain refuses costs no fee and no room under a limit.
+    /// A payment that another chain refuses costs no fee and counts toward no limit.
     pub(crate) has_free_refusals: bool,
     /// Profiles can follow their accounts in later blocks, so they never make a slot too large to move.
     pub(crate) profiles_follow: bool,

@@ -54,7 +54,7 @@ byte_enum! {
         Channel = 2,
         /// One slot has more rows or money than a hand-over can carry.
         SlotTooLarge = 3,
-        /// The receiver has no room, or a chain needs `rules upgrade`.
+        /// The receiver is at capacity, or a chain needs `rules upgrade`.
         Full = 4,
         /// An asset was registered that the receiver may not know yet.
         NewAsset = 5,

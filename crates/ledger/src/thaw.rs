@@ -96,7 +96,7 @@ impl Core {
         tag.is_some_and(|tag| is_notice(tag) || matches!(tag, EXCHANGE_LEG | EPOCHS))
     }
 
-    /// Keeps relays from filling blocks with further tries.
+    /// Keeps relays from filling blocks with more tries.
     pub(crate) fn forbid_thaw(&mut self, peer: ChainId) {
         if self.rules.version.has_greetings {
             self.peers.change().entry(peer).is_frozen_for_good = true;

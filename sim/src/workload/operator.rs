@@ -24,7 +24,7 @@ const RETRY_US_MAX: u64 = 8_000_000;
 const SMALL: Chance = Chance::percent(35);
 /// An order names the version before the newest, so that chains of both versions work together.
 const OLDER: Chance = Chance::percent(30);
-/// An order names version 8 in a run that goes further.
+/// An order names version 8 in a run that goes on to a later one.
 const THIRD_RELEASE: Chance = Chance::percent(25);
 
 /// When the first order for each chain is due. Only the first front-end is the operator's.

@@ -30,7 +30,7 @@ impl Client {
         self.conclude(&request, result.map_err(|it| it.error), deadline).await
     }
 
-    /// Refuses a request for good under its id and key, unless it already has an outcome. **`Ok` means
+    /// Permanently refuses a request under its id and key, unless it already has an outcome. **`Ok` means
     /// that it was carried out before**: nothing is undone. It needs protocol version 9.
     ///
     /// # Errors

@@ -15,7 +15,7 @@ const PAGE: u32 = 256;
 /// What the agent's own records say about an asset's bank account. Ordered wires count too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BankTotals {
-    /// A time before the backup, at which no wire was under way.
+    /// A time before the backup, at which no wire was in progress.
     pub since: TimeMs,
     /// All that members have wired since then.
     pub paid_in: Amount,

@@ -1,7 +1,7 @@
-//! A *charge* is what a transfer or an exchange to another chain costs its payer: fees, and room under limits.
+//! A *charge* is what a transfer or an exchange to another chain costs its payer: fees, and usage of limits.
 //!
 //! Until the reply, the fees are held in the payer's account, their headroom is reserved, and their ids are used
-//! up. A commit books them. A refusal frees them, and gives the room back. Neither can fail.
+//! up. A commit books them. A refusal frees them, and takes the usage back. Neither can fail.
 
 use tributary_chain::policy::ruling::FEES_MAX;
 use tributary_types::payment::Payment;

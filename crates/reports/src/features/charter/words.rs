@@ -280,7 +280,7 @@ fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
             successor = name(it.successor, charter)
         ),
         CharterChange::WaiveLimits(it) => format!(
-            "Waive the cluster's limits and fees for the pay-out of {}'s accounts, for good.\n  \
+            "Waive the cluster's limits and fees for the pay-out of {}'s accounts, permanently.\n  \
              Embargoes, other bans, approvals and regulators' orders still bind.",
             name(*it, charter)
         ),
