@@ -46,6 +46,7 @@ pub(crate) fn stored_block(bytes: &[u8]) {
         header: stored.header,
         body: stored.body,
         outcomes: block.outcomes.clone(),
+        credited_rows: 0,
     };
     assert_eq!(
         IdTimes::of_executed(&executed).as_ref(),

@@ -210,8 +210,8 @@ impl World {
             let executed = ledger.execute_restore(&restore);
             let (body, result) = executed
                 .map_err(|error| Violation { checker: "epochs", text: error.to_string() })?;
-            let (header, outcomes) = (result.header, result.outcomes);
-            let block = ExecutedBlock { header: header.clone(), body: body.into(), outcomes };
+            let (header, body, outcomes) = (result.header, body.into(), result.outcomes);
+            let block = ExecutedBlock { header: header.clone(), body, outcomes, credited_rows: 0 };
             let (now, disks) = (context.true_time(), &context.disks);
             let witness = Witness { node: 0, now, ledger: &ledger, disks };
             context.checks.executed(&block, &witness, &context.cluster);

@@ -18,7 +18,6 @@
 
 mod capture;
 mod chain_metrics;
-mod credited_rows;
 mod driver;
 mod effects;
 mod engine_report;

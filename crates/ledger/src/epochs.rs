@@ -173,7 +173,7 @@ impl Ledger {
             ..self.header
         };
         let deliveries = vec![Err(InboxError::NoEpochYet); body.deliveries.len()];
-        BlockResult { header: self.header.clone(), outcomes, deliveries }
+        BlockResult { header: self.header.clone(), outcomes, deliveries, credited_rows: 0 }
     }
 }
 

@@ -125,8 +125,8 @@ impl Ledger {
         let is_reconfigured = !block.rules_changes.is_empty()
             || validator_set != self.header.validator_set
             || self.bft().is_some_and(|bft| bft.since == block.height);
-        let (height, outcomes) = (block.height, block.into_outcomes());
-        let receipts = receipts_root(&outcomes.commitment(body));
+        let Block { height, credited_rows, .. } = block;
+        let outcomes = block.into_outcomes();
         let channels_root = self.core.channels.commit();
         let is_idle = body.is_time_only() && channels_root == self.header.channels_root;
         let state_root = if is_idle || is_reconfigured || self.needs_state_root(time) {
@@ -142,11 +142,11 @@ impl Ledger {
             time,
             validator_set,
             body_root: self.epochs().body_root(body_root),
-            receipts_root: receipts,
+            receipts_root: receipts_root(&outcomes.commitment(body)),
             state_root,
             channels_root,
         };
-        BlockResult { header: self.header.clone(), outcomes, deliveries }
+        BlockResult { header: self.header.clone(), outcomes, deliveries, credited_rows }
     }
 
     fn begin_block(&mut self, time: TimeMs) {
@@ -181,6 +181,9 @@ impl Ledger {
                 let sequence = channels.received(source) + 1;
                 self.core.forbid_thaw(source);
                 return Err(InboxError::BrokenRule { sequence, rule: rule.to_owned() });
+            }
+            if let Message::Statement(statement) = message {
+                block.credited_rows += statement.rows.len() as u64;
             }
         }
         let channels = &mut self.core.channels;

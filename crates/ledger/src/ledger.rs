@@ -70,6 +70,8 @@ pub struct BlockResult {
     pub outcomes: BlockOutcomes,
     /// For each delivery of the body, the channel's new cursor or the reason of refusal.
     pub deliveries: Vec<Result<u64, InboxError>>,
+    /// The number of statement rows that the block has credited.
+    pub credited_rows: u64,
 }
 
 /// Whether a delivery should enter a block.

@@ -253,11 +253,11 @@ impl Replica {
         let body_root = root.unwrap_or_else(|| Body::root_of_bytes(bytes));
         choose_decoder(&mut self.ledger, &self.config, self.old_freeze.through);
         let (body, verifier) = (prepared.body(), self.config.verifier.as_ref());
-        let BlockResult { header, outcomes, deliveries } =
+        let BlockResult { header, outcomes, deliveries, credited_rows } =
             self.ledger.execute_prepared(prepared, body_root, verifier, !is_own);
         check_replay(&self.cluster, &header, self.certified_before.as_ref())?;
         // The host stores the block for readers before the callers get their replies.
-        let block = Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes });
+        let block = Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes, credited_rows });
         self.emit(Effect::Executed(block.clone()));
         if self.engine.is_bft() {
             self.note_work_done(body, &block, &deliveries);

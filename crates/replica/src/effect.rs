@@ -138,6 +138,8 @@ pub struct ExecutedBlock {
     /// Canonical bytes of the body, as consensus ordered it.
     pub body: Bytes,
     pub outcomes: BlockOutcomes,
+    /// The number of statement rows that the block has credited.
+    pub credited_rows: u64,
 }
 
 impl ExecutedBlock {

@@ -8,7 +8,6 @@ use tributary_ledger::Ledger;
 use tributary_replica::{ExecutedBlock, Replica};
 use tributary_types::{BlockHeight, ChainId, OutcomeCode};
 
-use super::credited_rows::CreditedRows;
 use super::driver::Queues;
 use crate::node::measure::{as_f64, u64_as_f64};
 
@@ -22,7 +21,6 @@ pub struct ChainMetrics {
     label: String,
     blocks: Counter,
     settlement_rows: Counter,
-    credited_rows: CreditedRows,
     outcomes: Vec<Counter>,
     block_outcomes: Histogram,
     block_interval: Histogram,
@@ -66,7 +64,6 @@ impl ChainMetrics {
         Self {
             blocks: counter!("tributary_blocks_total", &[chain()]),
             settlement_rows: counter!("tributary_settlement_rows_total", &[chain()]),
-            credited_rows: CreditedRows::new(ledger),
             outcomes: OutcomeCode::ALL.iter().map(outcome).collect(),
             block_outcomes: histogram!("tributary_outcomes_per_block", &[chain()]),
             block_interval: histogram!("tributary_block_interval_seconds", &[chain()]),
@@ -101,10 +98,7 @@ impl ChainMetrics {
     pub fn executed(&mut self, ledger: &Ledger, block: &ExecutedBlock) {
         let now = Instant::now();
         self.blocks.increment(1);
-        match self.credited_rows.count(ledger, &block.body) {
-            Ok(rows) => self.settlement_rows.increment(rows),
-            Err(error) => tracing::warn!("cannot count the settlement rows of a block: {error}"),
-        }
+        self.settlement_rows.increment(block.credited_rows);
         self.executed_height.set(u64_as_f64(block.header.height.get()));
         if let Some(last) = self.last_block.replace(now) {
             self.block_interval.record(now - last);

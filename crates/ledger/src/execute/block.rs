@@ -26,6 +26,7 @@ pub(crate) struct Block {
     pub(crate) questions: NewQuestions,
     /// The accounts with an item in the current batch that must wait for a move.
     pub(crate) waiting: BTreeSet<AccountId>,
+    pub(crate) credited_rows: u64,
 }
 
 impl Block {
@@ -42,6 +43,7 @@ impl Block {
             compliance_updates,
             questions,
             waiting,
+            credited_rows: 0,
         }
     }
 

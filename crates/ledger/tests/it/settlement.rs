@@ -59,6 +59,8 @@ fn a_settlement_needs_its_interval_and_a_change() {
     world.tick(ONE);
     let status = world.ledger(ONE).settlement_status();
     assert_eq!((status.last_epoch, status.unsettled_since), (2, None));
+    let twice = vec![world.delivery(ONE, HF); 2];
+    assert_eq!(world.block(HF, Vec::new(), twice).credited_rows, 2, "each row counts once");
 }
 
 #[test]

@@ -309,6 +309,7 @@ mod tests {
                 header: header.clone(),
                 body: body.to_bytes().into(),
                 outcomes: outcomes.clone(),
+                credited_rows: 0,
             };
             let decoded = Block::new(header, body, outcomes).unwrap();
             assert_eq!(IdTimes::of_executed(&executed), Ok(IdTimes::of(&decoded)));
