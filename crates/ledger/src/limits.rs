@@ -37,6 +37,8 @@ const _: () = assert!(OUTBOX_REQUESTS_MAX + UNANSWERED_MAX <= OUTBOX_MESSAGES_MA
 pub const RECALL_MS: u64 = 10_000;
 /// Most merchants whose floats are recalled at once. Further claims are answered without a recall.
 pub const RECALLS_MAX: usize = 1_024;
+/// Most recalls times user chains. With it, their claims and awaited chains fit one page.
+pub const RECALLED_PROXIES_MAX: usize = 256 * RECALLS_MAX;
 /// The settlement interval of a chain that has recalled money, unless its own is shorter.
 pub const URGENT_INTERVAL_MS: u64 = 200;
 /// How long a proxy keeps the money that it has claimed for an exchange.
@@ -153,6 +155,7 @@ pub const RELEASED_MAX: usize = 256;
 pub const RELEASED_BYTES_MAX: usize = 2 << 20;
 /// A payment with fees is not accepted in a block that could otherwise get more late outcomes than this. So the
 /// block fits one message between nodes. Full blocks of fees reach it only while 24,576 refunds wait.
+/// From version 9 on, such a block also applies no more deliveries.
 pub const LATE_OUTCOMES_WITH_FEES_MAX: u64 = WAITING_REFUNDS_OF_CHAIN_MAX + 8_192;
 /// Most orders about one account, about the accounts of one institution on a chain, and of one chain. The orders
 /// that lift others can come on top.

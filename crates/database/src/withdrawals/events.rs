@@ -99,13 +99,19 @@ impl Database {
         Ok(until.is_some())
     }
 
-    /// Deletes the events beyond their retention. Their steps stay marked, so none is published again.
+    /// Deletes old events, and the proofs of their withdrawals. The steps stay marked, so none is published again.
     pub async fn prune_withdrawal_events(&self, now: TimeMs) -> Result<()> {
         let before = EventPlace::before(now.minus_ms(KEPT_MS));
         let delete = "DELETE FROM withdrawal_events WHERE place IN \
                       (SELECT place FROM withdrawal_events WHERE place < ? ORDER BY place LIMIT ?)";
-        while self.execute(sql!(delete, before.0, PRUNED_ROWS_MAX)).await? > 0 {}
-        Ok(())
+        let proofs = "DELETE FROM withdrawal_proofs WHERE id IN \
+                      (SELECT withdrawal FROM withdrawal_events WHERE place < ? ORDER BY place LIMIT ?)";
+        loop {
+            self.execute(sql!(proofs, before.0, PRUNED_ROWS_MAX)).await?;
+            if self.execute(sql!(delete, before.0, PRUNED_ROWS_MAX)).await? == 0 {
+                return Ok(());
+            }
+        }
     }
 
     pub async fn withdrawal_events(

@@ -96,7 +96,11 @@ fn a_backlog_of_several_pages_is_published_in_the_order_of_time() {
             assert_eq!(events.len(), count);
             assert!(events.is_sorted_by_key(|it| it.time));
         }
-        db.prune_withdrawal_events(TIME.plus_ms(400 * 86_400_000 + 1)).await.unwrap();
+        db.keep_withdrawal_proof("7", vec![1]).await.unwrap();
+        for (late_ms, proof) in [(0, Some(vec![1])), (1, None)] {
+            db.prune_withdrawal_events(TIME.plus_ms(400 * 86_400_000 + late_ms)).await.unwrap();
+            assert_eq!(db.withdrawal_proof("7").await.unwrap(), proof);
+        }
         db.publish_withdrawal_events().await.unwrap();
         let kept = db.withdrawal_events(EventPlace(0), 999).await.unwrap();
         assert_eq!(Vec::from_iter(kept.iter().map(|it| it.step)), [WithdrawalStep::Sent; 210]);

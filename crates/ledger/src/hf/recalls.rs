@@ -11,7 +11,7 @@ use tributary_types::{AccountId, Amount, ChainId, TimeMs, canonical};
 
 use crate::balance::Balance;
 use crate::hf::HfChain;
-use crate::limits::{OUTBOX_REQUESTS_MAX, RECALL_MS, RECALLS_MAX};
+use crate::limits::{OUTBOX_REQUESTS_MAX, RECALL_MS, RECALLED_PROXIES_MAX, RECALLS_MAX};
 use crate::state::Core;
 use crate::state::merchant::Merchant;
 use crate::state::parts::Optional;
@@ -117,8 +117,9 @@ impl Core {
         {
             return None;
         }
+        let most = RECALLS_MAX.min(RECALLED_PROXIES_MAX / self.rules.user_chains.len().max(1));
         match self.recalls.get().find(account) {
-            Err(place) if self.recalls.get().open.len() < RECALLS_MAX => {
+            Err(place) if self.recalls.get().open.len() < most => {
                 let (claims, awaited) = (Vec::new(), Vec::new());
                 let recall = Recall { account, claims, awaited, held_until: None };
                 self.recalls.change().open.insert(place, recall);

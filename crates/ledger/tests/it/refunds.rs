@@ -400,3 +400,28 @@ fn money_for_refunds_is_requested_before_money_for_floats() {
     };
     assert_eq!([4, 5].map(is_asked), [false, true]);
 }
+
+#[test]
+fn a_block_leaves_deliveries_to_the_next_if_their_outcomes_and_the_waiting_refunds_are_too_many() {
+    for (rules, applied) in [(8, 28), (9, 25)] {
+        let mut world = World::with(5, Parameters { rules, ..Parameters::default() });
+        let (shop, alice) = (world.open_merchant("shop", float(0, 0)), world.open("alice", ONE, 0));
+        let mut deliveries = Vec::new();
+        for peer in world.chains().into_iter().filter(|it| ![HF, ONE].contains(it)) {
+            let bob = world.open("bob", peer, 7 * 1_024);
+            let pay = |_| Item::Pay((&world.payment(PaymentKind::Transfer, bob, alice, 1)).into());
+            let items: Vec<_> = (0..7 * 1_024).map(pay).collect();
+            world.submit(peer, &items);
+            let starts = (world.received(ONE, peer)..).step_by(1_024).take(7);
+            deliveries.extend(starts.map(|it| world.delivery_after(peer, ONE, it, 1 << 19)));
+        }
+        for _ in 0..2 {
+            let items = each(&mut world, std::iter::repeat_n((shop, alice), 8_192));
+            world.submit(ONE, &items);
+        }
+        assert_eq!(world.block(ONE, Vec::new(), deliveries).outcomes.late.len(), applied * 1_024);
+        world.relay();
+        assert_eq!(world.balance(ONE, alice), "28672");
+        world.books();
+    }
+}

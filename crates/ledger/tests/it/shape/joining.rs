@@ -154,6 +154,8 @@ fn no_merchant_lists_a_lost_chain_that_has_answered_a_recall() {
         world.ledger(HF).merchant(&shop).unwrap().chains.iter().map(|it| it.chain).collect()
     };
     assert_eq!(listed(&world), [ONE, TWO, THREE, NEW]);
+    let answered = world.ledger(HF).merchant_for_clients(&shop).unwrap().chains;
+    assert_eq!(answered.iter().map(|it| it.chain).collect::<Vec<_>>(), [ONE, TWO, THREE]);
     assert_eq!(world.order(ShapeChange::CancelChain(NEW)), Committed);
     assert_eq!(listed(&world), [ONE, TWO, THREE]);
 }
