@@ -257,7 +257,8 @@ impl Replica {
             self.ledger.execute_prepared(prepared, body_root, verifier, !is_own);
         check_replay(&self.cluster, &header, self.certified_before.as_ref())?;
         // The host stores the block for readers before the callers get their replies.
-        let block = Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes, credited_rows });
+        let block =
+            Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes, credited_rows });
         self.emit(Effect::Executed(block.clone()));
         if self.engine.is_bft() {
             self.note_work_done(body, &block, &deliveries);

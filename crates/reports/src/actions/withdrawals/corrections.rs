@@ -48,7 +48,7 @@ impl Withdrawals<'_> {
 
     /// Call it before the bank may get the order. After a restore, no chain has the proof any more.
     pub(super) async fn keep_proof(self, of: &Withdrawal) -> Result<()> {
-        // A rebooking has a link, and cannot prove a further one.
+        // A rebooking has a link, and cannot prove another one.
         if let Some(proof) = self.read_proof(of).await?.filter(|it| it.receipt.link().is_none()) {
             self.database.keep_withdrawal_proof(&of.id.to_string(), proof.to_bytes()).await?;
         }
