@@ -64,6 +64,15 @@ canonical!(MoveSlots { ranges: Vec<SlotRange>, accounts_per_second: u32 });
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShapeBytes(pub Vec<u8>);
 
+impl ShapeBytes {
+    /// If this is the answer that a transfer's payee has moved, the transfer's id is among these.
+    pub fn possible_ids(&self) -> impl Iterator<Item = [u8; 16]> {
+        const ANSWER_BYTES_MAX: usize = 64;
+        let answer: &[u8] = if self.0.len() <= ANSWER_BYTES_MAX { &self.0 } else { &[] };
+        answer.array_windows().copied()
+    }
+}
+
 impl Encode for ShapeBytes {
     fn encode(&self, out: &mut Vec<u8>) {
         encode_list(&self.0, out);

@@ -29,7 +29,7 @@ pub(crate) struct Delivered {
 /// The messages of one block that can cause a late outcome of a transfer.
 ///
 /// A chain neither applies nor verifies the messages that it has received before, so a relay can put
-/// any there. They count only where no new message explains an outcome.
+/// any there. They count only where no new message explains an outcome, as after a full block has left them.
 #[derive(Debug, Default)]
 pub(super) struct Messages {
     new: Transfers,
@@ -41,8 +41,8 @@ struct Transfers {
     arrivals: BTreeSet<Vec<u8>>,
     /// The ids of the answered transfers.
     replies: BTreeSet<[u8; 16]>,
-    /// Whether a message may say that a payee has moved.
-    has_shape: bool,
+    /// Includes the ids of the transfers whose payees have moved.
+    moved: BTreeSet<[u8; 16]>,
 }
 
 impl Delivered {
@@ -113,7 +113,7 @@ impl Messages {
             match message {
                 Message::Transfer(it) => _ = transfers.arrivals.insert(it.payment.to_bytes()),
                 Message::TransferOutcome(it) => _ = transfers.replies.insert(it.id.to_be_bytes()),
-                Message::Shape(_) => transfers.has_shape = true,
+                Message::Shape(it) => transfers.moved.extend(it.possible_ids()),
                 _ => {}
             }
         }
@@ -139,7 +139,7 @@ impl Messages {
             } else if transfers.replies.contains(record.id_bytes()) {
                 receipt.previous_credit.is_none().then_some(Stage::Decided)
             } else {
-                transfers.has_shape.then_some(Stage::Credited)
+                transfers.moved.contains(record.id_bytes()).then_some(Stage::Credited)
             }
         };
         stage_by(&self.new).or_else(|| stage_by(&self.repeated)).unwrap_or(Stage::Credited)

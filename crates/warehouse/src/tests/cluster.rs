@@ -79,12 +79,18 @@ impl Cluster {
     }
 
     pub fn execute(&mut self, chain: ChainId, body: Body) -> &Block {
+        self.execute_refusing(chain, body, 0)
+    }
+
+    /// The chain must refuse exactly `refused` of the deliveries.
+    pub fn execute_refusing(&mut self, chain: ChainId, body: Body, refused: usize) -> &Block {
         let (ledger, time) = (self.ledgers.get_mut(&chain).unwrap(), self.now);
         let clocks = ledger.validators().all().map(|validator| ClockReport { validator, time });
         let is_epoch = matches!(body.step, Some(ValidatorStep::Epoch(_)));
         let body = Body { clocks: clocks.filter(|_| !is_epoch).collect(), ..body };
         let result = ledger.execute(&body, Body::root_of_bytes(&body.to_bytes()));
-        assert!(result.deliveries.iter().all(Result::is_ok), "{:?}", result.deliveries);
+        let errors = result.deliveries.iter().filter(|it| it.is_err()).count();
+        assert_eq!(errors, refused, "{:?}", result.deliveries);
         let blocks = self.blocks.entry(chain).or_default();
         blocks.push(Block { header: result.header, body, outcomes: result.outcomes });
         blocks.last().unwrap()

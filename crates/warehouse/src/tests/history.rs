@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tributary_chain::Action;
 use tributary_chain::succession::{
     ChangeValidators, NewValidator, ValidatorChange, ValidatorOrder,
 };
+use tributary_chain::{Action, Body};
 use tributary_types::{AccountClass, AccountId, OutcomeCode, Position};
 
 use super::cluster::{BANK, HF, NEW, ONE, OTHER, TWO, key};
@@ -118,6 +118,24 @@ fn a_transfer_whose_payee_has_just_moved_to_the_payers_chain_is_credited_once() 
         (row.get("stage").text() == Some("credited")).then(|| row.get("previous_credit").number())
     });
     assert_eq!(Vec::from_iter(credited.into_iter().flatten()), [Some(0_u64)]);
+    check_settled(&site, &run);
+}
+
+#[test]
+fn a_reply_that_an_earlier_block_did_not_apply_credits_nobody() {
+    let mut run = Workload::new(0);
+    let (site, payer, payee) = (Site::new(&run.cluster.genesis), run.users[0], run.users[4]);
+    assert_eq!(run.pay(payer, payee, 70, None).code, OutcomeCode::InTransit);
+    run.cluster.deliver(TWO, run.cluster.delivery(ONE, TWO, 0));
+    let mut unapplied = run.cluster.delivery(TWO, ONE, 0);
+    unapplied.certificate.votes.clear();
+    run.cluster.execute_refusing(ONE, Body { deliveries: vec![unapplied], ..Body::default() }, 1);
+    // The move puts a shape message beside the repeated reply.
+    run.move_user(payee, ONE);
+    let deliveries = [HF, TWO].map(|from| run.cluster.delivery(from, ONE, 0)).into();
+    run.cluster.execute(ONE, Body { deliveries, ..Body::default() });
+    run.settle();
+    feed(&mut site.writer(), &mut run.cluster);
     check_settled(&site, &run);
 }
 

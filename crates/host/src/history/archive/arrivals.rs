@@ -15,9 +15,6 @@ use crate::history::archive::blocks::BlockReader;
 use crate::history::archive::history::ReadError;
 use crate::history::archive::search::{IdWindow, Search};
 
-/// The answer that a payee has moved is a shape message with the transfer's id, and shorter than this.
-const ANSWER_BYTES_MAX: usize = 64;
-
 type Id = [u8; 16];
 
 /// The transfers that other chains have sent in one block.
@@ -37,9 +34,7 @@ impl Arrivals {
             match message {
                 Message::Transfer(transfer) => _ = sent.insert(key(&transfer.payment)),
                 Message::TransferOutcome(answer) => _ = answered.insert(answer.id.to_be_bytes()),
-                Message::Shape(bytes) if bytes.0.len() <= ANSWER_BYTES_MAX => {
-                    answered.extend(bytes.0.array_windows().copied());
-                }
+                Message::Shape(bytes) => answered.extend(bytes.possible_ids()),
                 _ => {}
             }
         }
