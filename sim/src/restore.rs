@@ -15,14 +15,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tributary_chain::certificate::Vote;
-use tributary_chain::epoch::{CertifiedBlock, Cut, Epoch, EpochStart, Restore, ShortId};
-use tributary_chain::{Certificate, Delivery, Header};
+use tributary_chain::consensus::{RoundProposal, Signed};
+use tributary_chain::epoch::{CertifiedBlock, Cut, Epoch, EpochStart, EpochStep, Restore, ShortId};
+use tributary_chain::succession::ValidatorStep;
+use tributary_chain::{Body, Certificate, Delivery, Header};
 use tributary_ledger::Ledger;
 use tributary_ledger::sealed::SealedPage;
 use tributary_ledger::shape::ChainStatus;
-use tributary_replica::bft::BftMessage;
+use tributary_replica::bft::{BftMessage, BodyBytes};
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{CertifiedHeader, ExecutedBlock, PeerMessage, Replica};
+use tributary_types::codec::decode_exact;
 use tributary_types::{BlockHeight, ChainId, Domain, Encode as _};
 
 use crate::archive::ArchivedPayment;
@@ -296,8 +299,12 @@ impl World {
                 && from != hosted.validator
                 && prng.happens(BRINGS_VOTES)
             {
-                let open = (chain, hosted.replica.ledger().header().height.next());
-                for bytes in lost.get(&open).into_iter().flatten().cloned() {
+                let ledger = hosted.replica.ledger();
+                let open = (chain, ledger.header().height.next());
+                for sent in lost.get(&open).into_iter().flatten() {
+                    let bytes = backdated_start(sent, from, ledger)
+                        .filter(|_| context.scenario.passes_third_release())
+                        .unwrap_or_else(|| sent.clone());
                     context.trace.count("restore: lost vote sent");
                     context.after(
                         0,
@@ -329,6 +336,28 @@ impl World {
             }
         }
     }
+}
+
+/// The liar's own proposal of a new epoch, dated as if its branch had ended before the run's restore.
+/// Voters know an earlier start by its age, but a branch has the same clock as the run. `None` for any
+/// other message.
+fn backdated_start(sent: &[u8], liar: u16, ledger: &Ledger) -> Option<Vec<u8>> {
+    let Ok(PeerMessage::Bft(BftMessage::Proposal(mut proposal))) = decode_exact(sent) else {
+        return None;
+    };
+    let Signed { content, validator, .. } = proposal.signed;
+    let mut body: Body = decode_exact(&proposal.body.as_ref()?.0).ok()?;
+    let Some(ValidatorStep::Epoch(EpochStep::Begin(start))) = &mut body.step else { return None };
+    if validator != liar || content.valid_round.is_some() || start.hf_block.is_some() {
+        return None;
+    }
+    let epoch = start.epochs.last_mut()?;
+    epoch.began = epoch.began.minus_ms(RESTORE_MS);
+    let (bytes, key) = (body.to_bytes(), validator_key(ledger.chain(), liar));
+    let content = RoundProposal { body: Body::root_of_bytes(&bytes), ..content };
+    proposal.signed = Signed::sign(content, &ledger.vote_scope(), liar, &key);
+    proposal.body = Some(BodyBytes(bytes.into()));
+    Some(PeerMessage::Bft(BftMessage::Proposal(proposal)).to_bytes())
 }
 
 /// A real restore makes them again from the blocks, as the checkers' ledger has done.
