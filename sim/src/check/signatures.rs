@@ -184,6 +184,15 @@ fn signatures_in(message: &BftMessage) -> Vec<(BlockHeight, Occasion, Content)> 
                 );
             }
         }
+        // After a crash, a precommit may leave for the first time as part of a decision.
+        BftMessage::Decisions(decisions) => {
+            for it in decisions.0.iter().map(|it| &it.precommits) {
+                for &(validator, signature) in &it.signatures {
+                    let occasion = (it.round, Some(VoteKind::Precommit), validator);
+                    add(it.height, occasion, Some(it.body), signature);
+                }
+            }
+        }
         _ => {}
     }
     all
