@@ -1,15 +1,19 @@
 //! Under BFT: which validator proposes, what time its blocks have, and what the others serve.
 
 use tributary_chain::certificate::Vote;
-use tributary_chain::{Certificate, Header};
+use tributary_chain::epoch::{Epoch, EpochStart, Restore, ShortId};
+use tributary_chain::{Certificate, EngineKind, Header};
+use tributary_replica::store::Checkpoint;
 use tributary_replica::{
     CertifiedHeader, ChangeNotice, LeadPolicy, PeerMessage, Replica, ReplicaConfig, Reply,
 };
-use tributary_types::{OutcomeCode, TimeMs};
+use tributary_types::{Hash, OutcomeCode, TimeMs};
 
 use crate::cluster::Cluster;
 use crate::external_keys::external;
-use crate::fixture::{START, bft_config, bft_genesis, customer, open_and_issue, validator_key};
+use crate::fixture::{
+    HF_CHAIN, START, bft_config, bft_genesis, customer, open_and_issue, validator_key,
+};
 use crate::membership::change;
 
 /// A chain with customer 0 that has nothing left to do, and its proposer.
@@ -31,17 +35,21 @@ fn an_idle_chain_makes_no_blocks_and_keeps_its_proposer() {
     assert_eq!(cluster.replies[&request], Reply::NotLeader { hint: Some(proposer) });
 }
 
+fn shift_heard_clocks(cluster: &mut Cluster, liar: u16, shift_ms: i64) {
+    cluster.filter = Some(Box::new(move |_, to, mut message| {
+        if let (PeerMessage::BftClock((notice, _)), true) = (&mut message, to == liar) {
+            notice.wall = TimeMs::new(notice.wall.get().saturating_add_signed(shift_ms));
+        }
+        Some(message)
+    }));
+    cluster.run(500);
+}
+
 #[test]
 fn a_proposer_cannot_move_block_time_or_hold_it_back() {
     for shift_ms in [3_000, 3_000_000, -3_000] {
         let (mut cluster, liar) = at_rest(4, 2);
-        cluster.filter = Some(Box::new(move |_, to, mut message| {
-            if let (PeerMessage::BftClock((notice, _)), true) = (&mut message, to == liar) {
-                notice.wall = TimeMs::new(notice.wall.get().saturating_add_signed(shift_ms));
-            }
-            Some(message)
-        }));
-        cluster.run(500);
+        shift_heard_clocks(&mut cluster, liar, shift_ms);
         let request = cluster.submit(liar, 1);
         assert_eq!(cluster.await_reply(request), Reply::Unknown);
         cluster.commit(1);
@@ -49,6 +57,35 @@ fn a_proposer_cannot_move_block_time_or_hold_it_back() {
         assert_eq!(honest.bft_status().unwrap().refused_for_time, 1);
         assert!(honest.ledger().header().time.get().abs_diff(cluster.wall().get()) < 200);
     }
+}
+
+#[test]
+fn a_restored_hf_chain_refuses_an_old_start_of_its_epoch() {
+    let mut genesis = bft_genesis(4);
+    let hf = genesis.chains.iter_mut().find(|it| it.id == HF_CHAIN).unwrap();
+    hf.validators = (0..4).map(|it| validator_key(it).public()).collect();
+    hf.engine = EngineKind::Bft;
+    let config = |it| ReplicaConfig { chain: HF_CHAIN, ..bft_config(it) };
+    let mut cluster = Cluster::with_genesis(genesis, (0..4).map(config).collect(), 15);
+    let restore = Restore { backup: ShortId(7), cuts: Vec::new() };
+    let mut ledger = cluster.replica(0).ledger().clone();
+    ledger.execute_restore(&restore).unwrap();
+    let (header, pages) = (ledger.header().clone(), ledger.take_all_pages());
+    let checkpoint = Checkpoint { index: 1, term: 1, header, pages };
+    for validator in 0..4 {
+        cluster.crash(validator);
+        cluster.disk(validator).save(checkpoint.clone(), true);
+        cluster.restart(validator);
+    }
+    let liar = ledger.bft().unwrap().proposer;
+    shift_heard_clocks(&mut cluster, liar, -3_000);
+    let epochs = Epoch::append(&[], restore, Hash::ZERO, START);
+    let start = EpochStart { epochs, hf_block: None };
+    (0..4).for_each(|it| cluster.act(it, |it| it.handle_epoch_start(start.clone()).unwrap()));
+    let honest = cluster.all_but(liar)[0];
+    cluster.run_until("an epoch", |it| it.replica(honest).ledger().epochs().awaited.is_none());
+    assert_eq!(cluster.replica(honest).bft_status().unwrap().refused_for_time, 1);
+    assert!(cluster.replica(honest).ledger().epochs().begun[0].began > START);
 }
 
 #[test]
