@@ -302,9 +302,7 @@ impl World {
                 let ledger = hosted.replica.ledger();
                 let open = (chain, ledger.header().height.next());
                 for sent in lost.get(&open).into_iter().flatten() {
-                    let bytes = backdated_start(sent, from, ledger)
-                        .filter(|_| context.scenario.passes_third_release())
-                        .unwrap_or_else(|| sent.clone());
+                    let bytes = backdated_start(sent, from, ledger).unwrap_or_else(|| sent.clone());
                     context.trace.count("restore: lost vote sent");
                     context.after(
                         0,
