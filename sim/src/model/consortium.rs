@@ -29,7 +29,7 @@ pub(crate) struct Consortium {
     pub(crate) stated: BTreeMap<InstitutionId, Vec<(PublicKey, PeerName)>>,
     /// The proposed orders that would now move accounts to a weaker chain.
     pub(crate) weakening: Vec<ShapeChange>,
-    /// The last notice to each chain.
+    /// The last notice to each chain. It is forgotten when that chain is given up.
     pub(super) told: BTreeMap<ChainId, Known>,
     engines: BTreeMap<ChainId, Engines>,
 }

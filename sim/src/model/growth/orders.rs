@@ -121,6 +121,7 @@ impl Chain {
         self.plan.added.entry(chain).and_modify(|it| it.1 = Status::Cancelled);
         self.plan.given_up.push(chain);
         self.governance.unconfirmed.remove(&chain);
+        self.governance.consortium.told.remove(&chain);
         self.take_shares_back(chain);
         for merchant in self.merchants.values_mut() {
             merchant.chains.retain(|id, it| *id != chain || it.totals.received + it.funds_sent > 0);
