@@ -314,7 +314,8 @@ fn describe(chain: ChainId, Replayed { began, ended, executed, .. }: &Replayed) 
         0 => "the genesis".to_owned(),
         height => format!("its checkpoint of block {height}"),
     };
+    let note = if ended.get() == 0 { " It is new, unused or cancelled." } else { "" };
     format!(
-        "Chain {chain} began at {start}, and reached block {ended}. Executed blocks: {executed}."
+        "Chain {chain} began at {start}, and reached block {ended}. Executed blocks: {executed}.{note}"
     )
 }

@@ -329,7 +329,7 @@ async fn give_up(client: &Client, root: &Path, id: ChainId) -> Result<()> {
         tell(&format!("warning: not every chain has learnt of it yet: {error}"));
     }
     tell(
-        "Delete what is left of its data. Restart routers, relays and clients of release 0.3 or earlier.",
+        "Delete its nodes' directories. Restart routers, relays and clients of release 0.3 or earlier.",
     );
     Ok(())
 }

@@ -307,6 +307,9 @@ impl Report {
         if receipt.is_some_and(|receipt| receipt.code == OutcomeCode::Expired) {
             first["never_executed"] = true.into();
         }
+        if let Some(cause) = receipt.and_then(|receipt| receipt.cancelled_for()) {
+            first["cause"] = cause.as_str().into();
+        }
         let ((payer_type, payee_type), legs) = (self.types.unzip(), self.paid_legs());
         let mut more = json!({
             "status": self.status.as_str(),
