@@ -9,10 +9,12 @@ use super::Checks;
 
 /// The first version of the rules that restricts institutions.
 const RESTRICTING_RULES: u64 = 6;
-const REFUSALS_BEFORE_RIGHTS: [OutcomeCode; 5] = [
+const REFUSALS_BEFORE_RIGHTS: [OutcomeCode; 6] = [
     OutcomeCode::AmountZero,
     OutcomeCode::AmountOverflow,
     OutcomeCode::KindMismatch,
+    // Cancelling a capture or an exchange needs no right over the debited account.
+    OutcomeCode::RegistryConflict,
     OutcomeCode::SameAccount,
     OutcomeCode::UnknownAsset,
 ];
