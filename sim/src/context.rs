@@ -32,6 +32,8 @@ pub struct Context {
     pub schedule: Schedule<Event>,
     pub network: Network,
     pub(crate) broken_link: Option<BrokenLink>,
+    /// When a replica last asked for a sealed page that the simulator withholds.
+    pub(crate) unserved_at_us: Option<u64>,
     pub trace: Trace,
     /// By node number. Disks survive the processes.
     pub disks: Vec<Disk>,
@@ -71,6 +73,7 @@ impl Context {
             schedule: Schedule::default(),
             network: Network::new(scenario.profile.network, root.fork("network")),
             broken_link: None,
+            unserved_at_us: None,
             trace: Trace::new(prints),
             disks: (0..cluster.node_count()).map(disk).collect(),
             kept_snapshots: KeptSnapshots::new(),

@@ -151,7 +151,10 @@ impl World {
         let is_starting =
             |disk: &Disk| context.now_us < disk.installed_at_us.saturating_add(STARTUP_US);
         // A restore stops all nodes, so waits and elections are not due to the cut until they are back.
-        if context.disks.iter().all(is_starting) {
+        // Nor are they while a page is withheld: its replica stands still, and a leader hands over.
+        let is_unserved = |at_us: u64| context.now_us < at_us + PAUSE_US_MAX;
+        if context.disks.iter().all(is_starting) || context.unserved_at_us.is_some_and(is_unserved)
+        {
             broken.progress = Progress::new(&self.nodes, pause_us_max(broken.liar));
         } else if has_no_other_waits(&context.scenario)
             && let Some(text) = broken.progress.violation(&self.nodes, context.now_us)

@@ -41,6 +41,7 @@ impl Node {
                 return self.crash(context);
             }
             if self.is_unserved(&job, context) {
+                context.unserved_at_us = Some(context.now_us);
                 return self.lack_page(chain, job, context);
             }
             self.damage_a_page(chain, &job, context);
