@@ -82,6 +82,8 @@ fn a_cancellation_is_final(cluster: &Cluster, api: &Api, unsigned: &Value) {
     assert_eq!(reply.json["results"][0]["problem"]["cause"], "owner_signature_missing");
     // Without a key, the node compares each replay with its original.
     let line = format!("pay bob shop 0.30 --id {}", tributary_client::new_payment_id());
-    cluster.says(&format!("{line} --final --format json"), 1, &["registry_conflict", "\"cause\""]);
+    let (last_try, cause) =
+        (format!("{line} --final --format json"), "\"owner_signature_missing\"");
+    cluster.says(&last_try, 1, &["registry_conflict", cause]);
     cluster.says(&line, 1, &["registry_conflict"]);
 }

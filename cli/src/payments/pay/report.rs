@@ -307,9 +307,6 @@ impl Report {
         if receipt.is_some_and(|receipt| receipt.code == OutcomeCode::Expired) {
             first["never_executed"] = true.into();
         }
-        if let Some(cause) = receipt.and_then(|receipt| receipt.cancelled_for()) {
-            first["cause"] = cause.as_str().into();
-        }
         let ((payer_type, payee_type), legs) = (self.types.unzip(), self.paid_legs());
         let mut more = json!({
             "status": self.status.as_str(),
@@ -325,6 +322,7 @@ impl Report {
             "payer_type": payer_type,
             "payee_type": payee_type,
             "first_id": self.first_id,
+            "cause": receipt.and_then(|it| it.cancelled_for()).map(OutcomeCode::as_str),
             "other_legs": Leg::json(&self.other_legs),
         });
         self.hold.add_to(&mut more);
