@@ -24,7 +24,7 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     alpha.says("holds create al charlie/shop 7.00 --for 1d", 0, &[]);
     let promised = charlie.id_of("holds create ann alpha/cafe 4.00 --for 1d");
     charlie.says("accounts freeze ben", 0, &[]);
-    a_needed_member_is_not_removed(alpha, bravo);
+    a_needed_member_is_not_removed(&cluster, alpha, bravo);
 
     alpha.resolves("charter suspend charlie", bravo);
     charlie.says("pay ann shop 1.00", 1, &["unauthorized"]);
@@ -70,7 +70,7 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
     machines.iter().for_each(|name| cluster.signal(name, Signal::SIGCONT));
 }
 
-fn a_needed_member_is_not_removed(alpha: &Member, bravo: &Member) {
+fn a_needed_member_is_not_removed(cluster: &Cluster, alpha: &Member, bravo: &Member) {
     let needed = ["depends on that member", "alpha runs every relay"];
     let harmful = "propose -- charter remove alpha --successor bravo";
     alpha.says(harmful, 1, &needed);
@@ -81,11 +81,18 @@ fn a_needed_member_is_not_removed(alpha: &Member, bravo: &Member) {
     // By this file alpha has two of three validators, which only its successor can tell the ledger.
     let [file, kept] = ["toml", "kept"].map(|it| format!("{}/topology.{it}", bravo.directory));
     let renamed =
-        std::fs::read_to_string(&file).expect("a topology").replace("charlie-", "alpha-c-");
+        std::fs::read_to_string(&file).expect("a topology").replace("charlie-shard", "alpha-c");
     std::fs::rename(&file, &kept).expect("it is put aside");
     std::fs::write(&file, renamed).expect("it is written");
     bravo.says(&format!("approve {id} --despite-dependencies"), 1, &["would lose its quorum"]);
+    // It also tells of chains that do not answer.
+    let stopped = ["alpha-shard-1", "bravo-shard-2"];
+    stopped.iter().for_each(|name| cluster.signal(name, Signal::SIGSTOP));
+    let enact = format!("proposals enact {id} --despite-dependencies");
+    bravo.says(&enact, 1, &["would lose its quorum"]);
+    stopped.iter().for_each(|name| cluster.signal(name, Signal::SIGCONT));
     std::fs::rename(&kept, &file).expect("it is put back");
+    bravo.says("books", 0, &[]);
 }
 
 fn a_returned_pay_out_is_credited_once(bravo: &Member, pay_out: &str, journal: &str) {

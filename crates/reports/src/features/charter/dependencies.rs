@@ -92,20 +92,20 @@ struct ChainValidators {
     /// The numbers of the present validators, and then those after each step of a change in progress.
     sets: Vec<Vec<u16>>,
     answering: Vec<u16>,
-    /// With that of a joining validator. Empty if the chain does not answer.
+    /// With that of a joining validator. If the chain does not answer, those with which it began.
     keys: Vec<(u16, PublicKey)>,
 }
 
 async fn read_chains(client: &Client, notes: &mut Vec<String>) -> Result<Vec<ChainValidators>> {
     let shape =
         client.admin().shape().await?.context("the HF chain does not tell its chains")?.value;
-    let mut chains: Vec<_> = client.genesis().chains.iter().map(|it| it.id).collect();
-    chains.extend(
-        shape.added.iter().filter(|it| it.status != ChainStatus::Cancelled).map(|it| it.id),
-    );
+    let mut chains: Vec<_> =
+        client.genesis().chains.iter().map(|it| (it.id, it.validators.clone())).collect();
+    let added = shape.added.iter().filter(|it| it.status != ChainStatus::Cancelled);
+    chains.extend(added.map(|it| (it.id, it.validators.keys().to_vec())));
     let (engines, hurried) = (client.admin().engines().await?, client.with_deadline(REVIEW_WAIT));
     let mut all = Vec::new();
-    for chain in chains {
+    for (chain, first_keys) in chains {
         let seen = engines.iter().find(|it| it.chain == chain);
         let replicas = seen.map_or(&[][..], |it| &it.replicas);
         let mut keys = Vec::new();
@@ -117,6 +117,7 @@ async fn read_chains(client: &Client, notes: &mut Vec<String>) -> Result<Vec<Cha
             }
             Err(error) => {
                 notes.push(format!("Chain {chain} is judged by the router's topology: {error}."));
+                keys.extend((0_u16..).zip(first_keys));
                 (replicas.iter().map(|it| it.0).collect(), None)
             }
         };
