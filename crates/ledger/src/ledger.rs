@@ -267,20 +267,6 @@ impl Ledger {
         hf.merchants.get(*account).map(|merchant| merchant.view())
     }
 
-    /// As [`Ledger::merchant`], without the added chains that have only answered a recall. Released clients
-    /// ask every listed chain, and their router need not know one without slots.
-    #[must_use]
-    pub fn merchant_for_clients(&self, account: &AccountId) -> Option<MerchantView> {
-        let mut view = self.merchant(account)?;
-        if self.core.rules.version.has_recalls {
-            view.chains.retain(|it| {
-                let is_used = it.counters.payments > 0 || !it.funds_sent.is_zero();
-                is_used || self.core.shape.status(it.chain).is_none()
-            });
-        }
-        Some(view)
-    }
-
     /// All merchants in the order in which they were opened. Empty on a user chain.
     pub fn merchants(&self) -> impl ExactSizeIterator<Item = MerchantView> + '_ {
         self.merchants_from(0)

@@ -87,6 +87,9 @@ impl Chain {
             if self.version().has_clearing && !before.has_clearing {
                 self.current.counts_after = self.block.height;
             }
+            if self.version().cancels_lost_chains && !before.cancels_lost_chains {
+                self.find_used_chains();
+            }
             if self.version().has_sealed_pages && !before.has_sealed_pages {
                 self.current.raise_limits();
                 self.terms.issuer_keys_until = self.issuer_keys_until(self.terms.keys.values());

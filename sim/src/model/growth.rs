@@ -150,10 +150,6 @@ impl Chain {
                 self.send_shares(to, *asset, orders)?;
                 Ok(Some(note.clone()))
             }
-            Told::Order(note @ Note::Give { slots, .. }) => {
-                self.plan.doubtful.insert(slots.chain);
-                Ok(Some(note.clone()))
-            }
             Told::Order(note @ Note::GivenUp(chains)) => {
                 expect(here, "the lost chains", &self.plan.given_up, chains)?;
                 Ok(Some(note.clone()))

@@ -11,6 +11,9 @@ use super::rules::PROXY_TOTAL_MAX;
 impl Chain {
     /// Credits every merchant with the difference to the previous statement.
     pub(super) fn take_statement(&mut self, source: ChainId, statement: &Statement) -> Option<()> {
+        if self.version().has_recalls && self.plan.is_unused(source) {
+            return Some(());
+        }
         for row in &statement.rows {
             let merchant = self.merchants.get_mut(&row.account)?;
             let known = merchant.chains.entry(source).or_default();

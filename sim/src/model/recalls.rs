@@ -92,7 +92,8 @@ impl Chain {
             return false;
         }
         let active = self.channels.keys().filter(|it| self.plan.is_active(**it));
-        let awaited = active.map(|it| (*it, Awaited::Numbering(self.new_notices(*it).len())));
+        let used = active.filter(|it| !self.plan.is_unused(**it));
+        let awaited = used.map(|it| (*it, Awaited::Numbering(self.new_notices(*it).len())));
         let awaited = awaited.collect();
         let recall = self.floats.recalls.entry(account).or_default();
         recall.awaited = awaited;

@@ -172,7 +172,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
             AnswerValue::AccountIds(all.iter().map(own).collect())
         }
         Query::Proxy(id) => AnswerValue::Proxy(ledger.proxy(id)),
-        Query::Merchant(id) => AnswerValue::Merchant(ledger.merchant_for_clients(id)),
+        Query::Merchant(id) => AnswerValue::Merchant(ledger.merchant(id)),
         Query::MerchantProfile(id) => AnswerValue::MerchantProfiles(
             ledger.merchant(id).iter().map(MerchantProfile::of).collect(),
         ),

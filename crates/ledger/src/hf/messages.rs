@@ -72,7 +72,12 @@ impl HfChain {
         for (number, totals) in control {
             core.accounts.row_mut(number).set_totals(totals);
         }
+        // Such a chain answers recalls too. Readers ask every chain that a merchant lists.
+        let is_unused = core.rules.version.has_recalls && core.is_unused(source);
         for (place, (row, change)) in statement.rows.iter().zip(&credited).enumerate() {
+            if is_unused && row.counters == Counters::default() {
+                continue;
+            }
             if let Some(later) = credited.get(place + ROWS_AHEAD) {
                 self.merchants.prefetch(later.merchant);
             }

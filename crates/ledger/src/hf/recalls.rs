@@ -186,7 +186,9 @@ impl HfChain {
             return false;
         }
         core.announce_float(merchant);
-        let awaited = core.active_chains().into_iter().map(|chain| {
+        // A chain that gets its first slots later has no income from before this claim.
+        let used = core.active_chains().into_iter().filter(|it| !core.is_unused(*it));
+        let awaited = used.map(|chain| {
             let sequence = core.channels.outbox(chain).map_or(0, Outbox::sent_sequence);
             Awaited { chain, sequence, epoch: None }
         });

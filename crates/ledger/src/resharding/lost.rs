@@ -57,16 +57,6 @@ impl HfChain {
         lost.given_up.push(chain);
         lost.told.clear();
         self.clearing.take_back(core, chain);
-        // A recall leaves empty totals, and readers ask every chain that a merchant lists.
-        for number in (0..).take(self.merchants.rows().len()) {
-            let listed = self.merchants.row(number).chain(chain);
-            if listed.is_some_and(|it| it.counters.received.is_zero() && it.funds_sent.is_zero()) {
-                let chains = &mut self.merchants.row_mut(number).chains;
-                let others: Vec<_> =
-                    chains.iter().filter(|it| it.chain != chain).copied().collect();
-                *chains = others.into();
-            }
-        }
         Ok(())
     }
 }
@@ -137,7 +127,7 @@ impl Core {
         }
     }
 
-    fn is_unused(&self, chain: ChainId) -> bool {
+    pub(crate) fn is_unused(&self, chain: ChainId) -> bool {
         self.shape.status(chain).is_some() && !self.lost.get().used.contains(&chain)
     }
 

@@ -24,10 +24,9 @@ pub struct Plan {
     /// Whether a group was moving after the last block.
     had_step: bool,
     pub(in crate::model) in_flight: Option<(u64, SlotRange)>,
-    /// The chains that have had slots.
+    has_ever_had_step: bool,
+    /// The chains that have had slots, were promised some, or were in doubt at the upgrade.
     used: BTreeSet<ChainId>,
-    /// Those that the ledger may count as used too: added under older rules, or promised a group.
-    pub(super) doubtful: BTreeSet<ChainId>,
     /// Those that were cancelled while they were active.
     pub given_up: Vec<ChainId>,
 }
@@ -43,6 +42,10 @@ impl Plan {
     /// True also for a chain of the genesis.
     pub fn is_active(&self, chain: ChainId) -> bool {
         self.added.get(&chain).is_none_or(|(_, status)| *status == Status::Active)
+    }
+
+    pub(in crate::model) fn is_unused(&self, chain: ChainId) -> bool {
+        self.added.contains_key(&chain) && !self.used.contains(&chain)
     }
 
     /// The added chains with their first validators.
@@ -102,17 +105,24 @@ impl Chain {
         Ok(())
     }
 
+    /// Runs at the upgrade. A chain that has sent three messages may have been drained.
+    pub(in crate::model) fn find_used_chains(&mut self) {
+        let plan = &mut self.plan;
+        plan.used.extend(plan.in_flight.map(|it| it.1.chain));
+        for (chain, channel) in &self.channels {
+            if plan.has_ever_had_step && plan.is_active(*chain) && channel.received >= 3 {
+                plan.used.insert(*chain);
+            }
+        }
+    }
+
     fn give_up(&mut self, chain: ChainId) -> Result<(), Refused> {
         use OutcomeCode::{RegistryConflict, StatusConflict};
-        let is_used = |it: ChainId, code| {
-            self.plan.used.contains(&it)
-                || self.plan.doubtful.contains(&it) && self.block.is_chosen(code)
-        };
-        if !self.version().cancels_lost_chains || is_used(chain, RegistryConflict) {
+        if !self.version().cancels_lost_chains || !self.plan.is_unused(chain) {
             return Err(RegistryConflict.into());
         }
         let is_behind = |it: &ChainId| {
-            self.plan.is_active(*it) && is_used(*it, StatusConflict) && self.peer_rules(*it) < 9
+            self.plan.is_active(*it) && !self.plan.is_unused(*it) && self.peer_rules(*it) < 9
         };
         if self.channels.keys().any(is_behind) || self.is_refused_for_step(StatusConflict) {
             return Err(StatusConflict.into());
@@ -123,9 +133,6 @@ impl Chain {
         self.governance.unconfirmed.remove(&chain);
         self.governance.consortium.told.remove(&chain);
         self.take_shares_back(chain);
-        for merchant in self.merchants.values_mut() {
-            merchant.chains.retain(|id, it| *id != chain || it.totals.received + it.funds_sent > 0);
-        }
         self.block.seen.push("growth: lost chain given up");
         Ok(())
     }
@@ -146,9 +153,6 @@ impl Chain {
         }
         self.announce(&Sent::from(Note::Chain(*id, validators.clone())))?;
         self.plan.added.insert(*id, (validators.clone(), Status::Joining));
-        if !self.version().cancels_lost_chains {
-            self.plan.doubtful.insert(*id);
-        }
         self.add_peer(*id, validators);
         if self.governance.charter.is_some() {
             self.governance.unconfirmed.insert(*id, validators.hash());
@@ -191,6 +195,10 @@ impl Chain {
         self.plan.had_step = choices.has_step;
         self.plan.in_flight = choices.in_flight;
         self.plan.used.extend(choices.routes.user_chains());
+        self.plan.has_ever_had_step |= choices.has_step;
+        if self.version().cancels_lost_chains {
+            self.plan.used.extend(choices.in_flight.map(|it| it.1.chain));
+        }
         let is_ended = |number: &u64, _: &mut _| !choices.open_moves.contains(number);
         let ended: Vec<_> = self.plan.moves.extract_if(.., is_ended).collect();
         for range in ended.iter().flat_map(|(_, ranges)| ranges) {

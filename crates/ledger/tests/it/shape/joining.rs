@@ -144,18 +144,23 @@ fn no_chain_is_given_up_after_it_had_slots_or_during_a_hand_over() {
 }
 
 #[test]
-fn no_merchant_lists_a_lost_chain_that_has_answered_a_recall() {
-    let (mut world, ann, shop) = scene();
-    world.add_empty_chain(NEW);
-    world.upgrade_running_chains(9);
-    world.pay(ONE, PaymentKind::Payout, shop, ann, 1);
-    world.run_due_blocks(1_000);
-    let listed = |world: &World| -> Vec<_> {
-        world.ledger(HF).merchant(&shop).unwrap().chains.iter().map(|it| it.chain).collect()
-    };
-    assert_eq!(listed(&world), [ONE, TWO, THREE, NEW]);
-    let answered = world.ledger(HF).merchant_for_clients(&shop).unwrap().chains;
-    assert_eq!(answered.iter().map(|it| it.chain).collect::<Vec<_>>(), [ONE, TWO, THREE]);
-    assert_eq!(world.order(ShapeChange::CancelChain(NEW)), Committed);
-    assert_eq!(listed(&world), [ONE, TWO, THREE]);
+fn a_recall_awaits_and_lists_a_chain_only_once_it_has_slots() {
+    for (gets_slots, code, count) in [(false, InsufficientFunds, 3), (true, Committed, 4)] {
+        let (mut world, ann, shop) = scene();
+        let bob = world.open("bob", TWO, 1);
+        world.add_empty_chain(NEW);
+        world.upgrade_running_chains(9);
+        let payout = world.payment(PaymentKind::Payout, shop, bob, 1);
+        world.pay_record(TWO, &payout);
+        world.carry_each(&[(TWO, HF)]);
+        if gets_slots {
+            world.move_slots(slots(0, 0, NEW));
+            assert_eq!(world.pay(NEW, PaymentKind::Payment, ann, shop, 1).code, Committed);
+        }
+        world.run_due_blocks(1_000);
+        assert_eq!(world.ledger(TWO).payment(&payout.id).unwrap().code, code);
+        let listed = world.ledger(HF).merchant(&shop).unwrap().chains;
+        let listed: Vec<_> = listed.iter().map(|it| it.chain).collect();
+        assert_eq!(listed, [ONE, TWO, THREE, NEW][..count]);
+    }
 }
