@@ -218,7 +218,9 @@ impl<'a> Search<'a> {
 
     fn note_pending(&self, block: &Block) {
         for payment in (0..).take(FEES_MAX).map(|number| self.id.of_fee(number)) {
-            if block.outcomes_of(&payment).any(|(.., receipt)| receipt.code.is_pending()) {
+            if !self.may_be_fee.get()
+                && block.outcomes_of(&payment).any(|(.., receipt)| receipt.code.is_pending())
+            {
                 self.may_be_fee.set(true);
             }
         }
