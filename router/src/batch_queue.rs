@@ -186,8 +186,8 @@ impl BatchQueue {
 impl BatchSender {
     fn must_go_alone(&self, QueuedPart { part, summary, .. }: &QueuedPart) -> bool {
         // The summary saves a pass over the terms.
-        summary.terms.needed_version > self.known_version
-            || part.must_go_alone(self.takes_terms, true)
+        let has_version = summary.terms.needed_version <= self.known_version;
+        !has_version || part.must_go_alone(self.takes_terms, has_version)
     }
 
     /// The most transfers that the part has for one other chain.
