@@ -284,7 +284,9 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
     drop(api);
 
     let Some(api) = after_days(&mut cluster, 399) else { return };
+    cluster.run(&["accounts", "freeze", "ann"]);
     api.step(&repeated, "return").is(200, &json!({"state": "returned"}));
+    cluster.run(&["accounts", "unfreeze", "ann"]);
     api.get(&format!("/v1/payments/{paid}")).is(200, &json!({"amount_refunded": null}));
     drop(api);
     let Some(api) = after_days(&mut cluster, 401) else { return };

@@ -40,7 +40,7 @@ pub async fn run(client: &Client, name: AccountName, journal: &Path, id: Payment
     };
     record("owed")?;
     ensure!(
-        client.corrects_after(account).await?.is_some(),
+        client.has_corrections(account).await?,
         "no money moved: run `rules upgrade`, then repeat the command"
     );
     let issue = *PaymentDraft::between(issuer, account, amount, asset).payment();

@@ -6,7 +6,7 @@
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_ledger::rules_version::RULES_WITH_CORRECTIONS;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, PaymentId, PaymentKind, TimeMs};
+use tributary_types::{AccountId, PaymentId, PaymentKind};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::connect::client::Client;
@@ -52,15 +52,13 @@ impl Client {
         .await
     }
 
-    /// The account's chain corrects payments from after this time. `None` if its rules have no corrections.
+    /// Whether the rules of the account's chain have corrections.
     #[doc(hidden)]
-    pub async fn corrects_after(&self, account: AccountId) -> Result<Option<TimeMs>, AskError> {
+    pub async fn has_corrections(&self, account: AccountId) -> Result<bool, AskError> {
         let rules = self.read_as(self.chain_of(account), Query::Rules, "rules", |it| match it {
             AnswerValue::Rules(rules) => Some(rules),
             _ => None,
         });
-        let rules = rules.await?;
-        let limits = rules.value.limits.filter(|_| rules.value.version >= RULES_WITH_CORRECTIONS);
-        Ok(limits.map(|it| rules.time.minus_ms(it.refund_period_ms)))
+        Ok(rules.await?.value.version >= RULES_WITH_CORRECTIONS)
     }
 }

@@ -20,6 +20,9 @@ use crate::ledger::{ChainState, Ledger};
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 
+/// The refund period of a `redeem` begins this much later, so it outlasts the keys of a withdrawal.
+const RETURNABLE_MS: u64 = 400 * 24 * 3_600 * 1_000;
+
 impl Ledger {
     /// The payment is an `issue` or a `redeem`.
     #[inline(never)]
@@ -92,6 +95,7 @@ impl Core {
             ensure(may_return && is_opposite(&original, payment), OutcomeCode::NotRefundable)?;
             (original, proved.header.time)
         };
+        let since = since.plus_ms(RETURNABLE_MS);
         Ok((original.id, self.sum_after(payment, (counted, since), *refunded_before, time)?))
     }
 

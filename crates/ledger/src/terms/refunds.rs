@@ -47,7 +47,7 @@ pub struct RefundedPayment {
     pub merchant: AccountId,
     /// Sum of its committed and waiting refunds.
     pub refunded: Amount,
-    /// The payment's [`refund_time`].
+    /// The payment's [`refund_time`]. That of a `redeem` is 400 days ahead.
     pub paid: TimeMs,
 }
 
@@ -197,7 +197,9 @@ impl Core {
         let search = self.search_refunded(payer, id, self.expired_through(LogId::Refunded, time));
         let known = self.terms.sealed.finish(&search);
         // An institution can open an account with the id that a return's sum has, and pay from it.
-        if known.is_some_and(|it| it.merchant.is_user() != merchant.is_user()) {
+        // It can also pay under the id of a rebooking's sum, which would then be forgotten too early.
+        let sort = |payee: AccountId| (payee.is_user(), payee.class().may_be_negative());
+        if known.is_some_and(|it| sort(it.merchant) != sort(merchant)) {
             return Err(OutcomeCode::NotRefundable.into());
         }
         let before = known.map(|entry| entry.refunded).unwrap_or_default();

@@ -39,6 +39,7 @@ impl Chain {
             true => (redeem.id.leg(u16::MAX), redeem.id.time()),
             false => (redeem.id, proof.header.time),
         };
+        let paid = paid.plus_ms(400 * 86_400_000);
         let sum =
             self.add_to_sum(payment, &Payment { id, ..redeem }, paid, terms.refunded_before)?;
         self.check_corrected_accounts(signed)?;

@@ -47,9 +47,13 @@ impl Withdrawals<'_> {
     }
 
     /// Call it before the bank may get the order. After a restore, no chain has the proof any more.
-    pub(super) async fn keep_proof(self, of: &Withdrawal) -> Result<()> {
+    pub(super) async fn keep_proof(self, of: &Withdrawal, is_new_order: bool) -> Result<()> {
+        let proof = self.read_proof(of).await?;
+        if proof.is_none() && is_new_order && self.client.has_corrections(of.account).await? {
+            return Err(WithdrawalError::Unconfirmed("its proof is unavailable".to_owned()));
+        }
         // A rebooking has a link, and cannot prove another one.
-        if let Some(proof) = self.read_proof(of).await?.filter(|it| it.receipt.link().is_none()) {
+        if let Some(proof) = proof.filter(|it| it.receipt.link().is_none()) {
             self.database.keep_withdrawal_proof(&of.id.to_string(), proof.to_bytes()).await?;
         }
         Ok(())
@@ -60,20 +64,22 @@ impl Withdrawals<'_> {
         of: &Withdrawal,
         step: PaymentKind,
     ) -> Result<Option<ProvedPayment>> {
-        let Some(cutoff) = self.client.corrects_after(of.account).await? else { return Ok(None) };
-        let fresh = if step == PaymentKind::Issue { self.read_proof(of).await? } else { None };
-        let proof = match fresh {
-            Some(proof) => Some(proof),
-            // No bank has paid it, so it is a new payment, even if a failed mark has left a proof.
-            None if of.sent.is_none() => None,
-            None => {
-                let stored = self.database.withdrawal_proof(&of.id.to_string()).await?;
-                stored.map(|it| decode_exact(&it)).transpose().map_err(|error| {
-                    tributary_database::Error::Damaged(format!("the proof of {}: {error}", of.id))
-                })?
-            }
-        };
-        Ok(proof.filter(|it| it.header.time > cutoff))
+        if !self.client.has_corrections(of.account).await? {
+            return Ok(None);
+        }
+        let fresh = if step == PaymentKind::Issue { self.read_proof(of).await } else { Ok(None) };
+        // If no bank has paid it, a rebooking is a new payment, even if a failed mark has left a proof.
+        if matches!(fresh, Ok(Some(_))) || of.sent.is_none() {
+            return fresh;
+        }
+        let stored = self.database.withdrawal_proof(&of.id.to_string()).await?;
+        let Some(stored) = stored else { return fresh };
+        let stored: ProvedPayment = decode_exact(&stored).map_err(|error| {
+            tributary_database::Error::Damaged(format!("the proof of {}: {error}", of.id))
+        })?;
+        // After a rebooking, the stored proof is of the lost `redeem`, which cannot be returned.
+        let fits = of.payment.is_none_or(|id| stored.record.parse().is_ok_and(|it| it.id == id));
+        if fits { Ok(Some(stored)) } else { fresh }
     }
 
     async fn read_proof(self, of: &Withdrawal) -> Result<Option<ProvedPayment>> {

@@ -135,7 +135,7 @@ impl Withdrawals<'_> {
         }
         let found = sendable(self.get(id).await?)?;
         if found.sent.is_none() {
-            Box::pin(self.keep_proof(&found)).await?;
+            Box::pin(self.keep_proof(&found, is_new_order)).await?;
         }
         if found.sent.is_none() && is_new_order {
             let (status, blocked) = Box::pin(self.status_of(id.account())).await?;

@@ -61,26 +61,28 @@ fn a_return_passes_policies_freezes_blocks_and_closings_once() {
 }
 
 #[test]
-fn a_late_return_needs_a_longer_refund_period_or_an_exemption() {
+fn a_correction_counts_once_for_400_days_whatever_the_refund_period_is() {
+    let set_period = |it: &mut Wallets, refund_period_ms| {
+        let limits = Some(TermLimits { refund_period_ms, ..TermLimits::default() });
+        let rules = Action::SetRules(SetRules { chain: ONE, version: 9, limits });
+        assert_eq!(it.world.act(ONE, rules), Committed);
+    };
     let mut it = Wallets::with_court();
     it.allow_corrections();
-    let (ann, ben) = (it.ann, it.ben);
-    let [late, kept] = [ann, ben].map(|account| it.withdraw_proved(account, 1_000));
-    let limits = Some(TermLimits { refund_period_ms: 400 * DAY_MS, ..TermLimits::default() });
-    let longer = Action::SetRules(SetRules { chain: TWO, version: 9, limits });
-    assert_eq!(it.world.act(TWO, longer), Committed);
-    assert_eq!(it.world.set_account(TWO, ben, Closed), Committed);
-    let when = Conditions { without_tags: vec!["owed".parse().unwrap()], ..pounds() };
-    it.enact(of_cluster("limits"), vec![refusing(Tested::Payee, when)]);
+    set_period(&mut it, 1);
+    let kept = [1, 2].map(|minor| it.withdraw_proved(it.ann, minor));
+    let backup = it.world.ledgers.clone();
+    let lost = [4, 8].map(|minor| it.withdraw_proved(it.ann, minor));
+    it.world.restore_and_begin(&backup, 1);
+    let both = |it: &mut Wallets, at: usize| [it.bounce(&kept[at]).code, it.rebook(&lost[at])];
+    assert_eq!(both(&mut it, 0), [Committed; 2]);
     it.pass_days(399);
-    let plain = (late.0, None);
-    assert_eq!(
-        [&kept, &kept, &late, &plain].map(|one| it.bounce(one).code),
-        [Committed, RefundExceedsPayment, RefundPeriodOver, CreditAccountFrozen]
-    );
-    assert_eq!(it.set_profile(ann, None, &["owed"]), Committed);
-    assert_eq!(it.bounce(&plain).code, Committed);
+    assert_eq!(both(&mut it, 0), [RefundExceedsPayment; 2]);
+    assert_eq!(both(&mut it, 1), [Committed; 2]);
     it.finish();
+    it.pass_days(2);
+    set_period(&mut it, u64::MAX);
+    assert_eq!(both(&mut it, 1), [RefundPeriodOver; 2]);
 }
 
 #[test]
