@@ -172,10 +172,6 @@ impl Ledger {
         self.core.channels.acknowledge(delivery);
         self.core.channels.change_inbox(source, |inbox| inbox.follow_successions(&examined));
         self.core.keep_former_sets(source, &examined.replaced);
-        if matches!(&self.chain_state, ChainState::User(it) if it.is_block_full(&self.core, block))
-        {
-            return Ok(self.core.channels.received(source));
-        }
         for (applied, message) in delivery.messages.iter().skip(examined.skip).enumerate() {
             if let Err(RuleBroken(rule)) = self.receive(block, &delivery.header, message) {
                 let channels = &mut self.core.channels;

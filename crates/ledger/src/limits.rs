@@ -22,6 +22,9 @@ pub const WAITING_REFUNDS_MAX: u64 = 131_072;
 /// Most waiting refunds of one chain. One block may decide them all: its body and their outcomes
 /// together fit one message between nodes.
 pub const WAITING_REFUNDS_OF_CHAIN_MAX: u64 = 32_768;
+/// Most delivered messages, operations, payments and legs of a block with several requests. Their outcomes fit one
+/// message between nodes, beside those of all waiting refunds and of all legs and fees in transit.
+pub const BODY_ENTRIES_MAX: usize = 10_240;
 /// Most unanswered requests to one peer (transfers and fund requests).
 pub const UNANSWERED_MAX: usize = OUTBOX_MESSAGES_MAX / 2;
 /// Most unanswered fund requests. This leaves capacity for statements.
@@ -155,7 +158,6 @@ pub const RELEASED_MAX: usize = 256;
 pub const RELEASED_BYTES_MAX: usize = 2 << 20;
 /// A payment with fees is not accepted in a block that could otherwise get more late outcomes than this. So the
 /// block fits one message between nodes. Full blocks of fees reach it only while 24,576 refunds wait.
-/// From version 9 on, such a block also applies no more deliveries.
 pub const LATE_OUTCOMES_WITH_FEES_MAX: u64 = WAITING_REFUNDS_OF_CHAIN_MAX + 8_192;
 /// Most orders about one account, about the accounts of one institution on a chain, and of one chain. The orders
 /// that lift others can come on top.

@@ -66,8 +66,6 @@ pub(crate) struct RulesVersion {
     /// A payment can use a merchant's money on other chains, and a merchant under an order pays
     /// only what the HF chain grants.
     pub(crate) has_recalls: bool,
-    /// A block with too many late outcomes leaves the messages of its remaining deliveries to the next.
-    pub(crate) limits_late_outcomes: bool,
     /// Most unanswered fund requests.
     pub(crate) fund_requests_max: usize,
     /// Largest amount of one payment.
@@ -145,7 +143,6 @@ impl RulesVersion {
             gives_up_frozen_chains: version >= 4,
             has_funding_order: version >= 5,
             has_recalls: version >= 9,
-            limits_late_outcomes: version >= 9,
             fund_requests_max: match version {
                 0..=4 => UNANSWERED_MAX,
                 5..=8 => FUND_REQUESTS_MAX,

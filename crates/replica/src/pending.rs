@@ -240,7 +240,7 @@ impl Pending {
 
     /// Takes the item at this place of the queue, if a body of that size has room for it.
     fn take(&mut self, place: usize, size: &mut BodySize) -> Option<Queued> {
-        self.queue.get(place).filter(|it| size.has_room_for(it.outcomes, it.bytes.len()))?;
+        self.queue.get(place).filter(|it| size.has_room_for(&it.item, it.outcomes, it.bytes.len()))?;
         let queued = self.queue.remove(place)?;
         size.add_counted(&queued.item, queued.outcomes, queued.bytes.len());
         self.queue_outcomes -= queued.outcomes;
@@ -307,7 +307,9 @@ fn append_count(count: usize, bytes: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tributary_chain::Batch;
+    use tributary_chain::message::Transfer;
+    use tributary_chain::{Batch, Message};
+    use tributary_types::codec::{Decode as _, Reader};
     use tributary_types::{InstitutionId, PaymentRecord, SigningKey, TimeMs};
 
     fn record() -> PaymentRecord {
@@ -351,6 +353,23 @@ mod tests {
         assert_eq!(ids(pending.gather(vec![])), [1, 2]);
         assert_eq!(ids(pending.gather(vec![])), [3, 4]);
         assert!(pending.is_queue_empty());
+    }
+
+    #[test]
+    fn a_delivery_whose_outcomes_might_not_fit_waits_for_the_next_block() {
+        let mut pending = Pending::new(Limits::default());
+        push(&mut pending, 0, BODY_PAYMENTS_MAX);
+        for (request, count) in [(1, 1_024), (2, 1_024), (3, 1)] {
+            let mut delivery = Delivery::decode(&mut Reader::new(&[0; 1_024])).unwrap();
+            delivery.messages = vec![Message::Transfer(Transfer { payment: record() }); count];
+            let bytes = delivery.to_bytes();
+            pending.push(RequestId(request), Item::Delivery(Box::new(delivery)), bytes);
+        }
+        let mut body = pending.gather(vec![]).body;
+        assert_eq!(body.deliveries.len(), 2);
+        assert!(!BodySize::of(&body, 0).has_too_many_entries());
+        body.deliveries.extend(pending.gather(vec![]).body.deliveries);
+        assert!(BodySize::of(&body, 0).has_too_many_entries());
     }
 
     #[test]

@@ -44,6 +44,18 @@ use crate::growing_buffer::GrowingBuffer;
 
 /// Most bytes of one request or reply. The transport enforces it for each frame.
 pub const MESSAGE_BYTES_MAX: usize = 8 << 20;
+// The largest block fits, with 64 KiB to spare for its header and certificate.
+const _: () = {
+    use tributary_chain::{body, policy::ruling::FEES_MAX, terms::QUOTES_MAX};
+    use tributary_ledger::limits;
+    use tributary_types::{PaymentRecord, Receipt};
+    // A reply's first outcome counts as its entry.
+    let in_transit = limits::IN_TRANSIT_WITH_EXCHANGES_MAX;
+    let late = limits::BODY_ENTRIES_MAX + in_transit - in_transit / (1 + QUOTES_MAX + FEES_MAX);
+    let late = late as u64 + limits::WAITING_REFUNDS_OF_CHAIN_MAX;
+    let rest = body::BODY_BYTES_MAX + body::BODY_PAYMENTS_MAX * Receipt::BYTES + (64 << 10);
+    assert!(late <= ((MESSAGE_BYTES_MAX - rest) / (PaymentRecord::BYTES + Receipt::BYTES)) as u64);
+};
 
 /// A message that cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -26,7 +26,7 @@ use super::ids::{Content, Ids};
 use super::operations::user_of;
 use super::recalls::Floats;
 use super::registry::Registry;
-use super::rules::{LATE_MAX, Rules, VERSION_OF_ADDED_CHAIN, WAITING_OF_CHAIN_MAX};
+use super::rules::{Rules, VERSION_OF_ADDED_CHAIN};
 use super::settlement::Settlement;
 use super::terms::TermsState;
 use super::validators::Validators;
@@ -212,13 +212,8 @@ impl Chain {
     pub(super) fn deliver(
         &mut self,
         delivery: &Delivery,
-        Accepted { mut messages, sets }: Accepted,
+        Accepted { messages, sets }: Accepted,
     ) -> Result<u64, Difference> {
-        let waiting: u64 = self.proxies.values().map(|it| it.waiting.len() as u64).sum();
-        let late = self.block.late.len() as u64 + waiting.min(WAITING_OF_CHAIN_MAX);
-        if self.version().limits_late_outcomes && late > LATE_MAX {
-            messages.clear();
-        }
         let source = delivery.header.chain;
         let height = self.block.height;
         let channel = self.channels.get_mut(&source);

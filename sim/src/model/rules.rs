@@ -23,8 +23,6 @@ pub(super) const UNANSWERED_MAX: usize = 8_192;
 const STATEMENT_PLACES: usize = 16;
 /// Most waiting refunds of one chain.
 pub(super) const WAITING_OF_CHAIN_MAX: u64 = 32_768;
-/// With more late outcomes and waiting refunds, a block takes no more messages.
-pub(super) const LATE_MAX: u64 = 40_960;
 /// Most messages in an outbox.
 pub(super) const OUTBOX_MAX: usize = 2 * UNANSWERED_MAX;
 
@@ -85,7 +83,6 @@ pub struct Version {
     pub(crate) has_compliance: bool,
     pub(crate) tests_all_movements: bool,
     pub(crate) has_free_refusals: bool,
-    pub(crate) limits_late_outcomes: bool,
     /// The chain can switch to BFT.
     pub(super) has_engines: bool,
     /// A leaver's pay-out is spared some rules, and a seizure finds a merchant of it.
@@ -131,7 +128,6 @@ impl Version {
             has_compliance: number >= 8,
             tests_all_movements: number >= 9,
             has_free_refusals: number >= 9,
-            limits_late_outcomes: number >= 9,
             has_engines: number >= 8,
             frees_leavers: number >= 9,
             guards_quorums: number >= 9,

@@ -19,7 +19,7 @@ use crate::collections::queue::Queue;
 use crate::collections::table::Table;
 use crate::execute::block::Block;
 use crate::execute::permit::{Plan, Token};
-use crate::limits::{LATE_OUTCOMES_WITH_FEES_MAX, WAITING_REFUNDS_OF_CHAIN_MAX};
+use crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX;
 use crate::state::Core;
 use crate::state::parts::{InvalidPage, Pages, Part};
 use crate::state::proxy::Proxy;
@@ -68,13 +68,6 @@ impl UserChain {
         self.proxies.row_mut(proxy).waiting = commitment.map(Box::new);
         self.touched_waiting.push(proxy);
         self.dirty_queues.insert(proxy);
-    }
-
-    /// Whether the messages of a delivery must wait for the next block. Those of a block's first never do.
-    pub(crate) fn is_block_full(&self, core: &Core, block: &Block) -> bool {
-        let waiting = self.waiting_refunds.min(WAITING_REFUNDS_OF_CHAIN_MAX);
-        core.rules.version.limits_late_outcomes
-            && block.late_count() as u64 + waiting > LATE_OUTCOMES_WITH_FEES_MAX
     }
 
     /// The most refunds that one queue may hold now.

@@ -402,8 +402,8 @@ fn money_for_refunds_is_requested_before_money_for_floats() {
 }
 
 #[test]
-fn a_block_leaves_deliveries_to_the_next_if_their_outcomes_and_the_waiting_refunds_are_too_many() {
-    for (rules, applied) in [(8, 28), (9, 25)] {
+fn a_block_applies_all_its_deliveries_however_many_refunds_wait() {
+    for rules in [8, 9] {
         let mut world = World::with(5, Parameters { rules, ..Parameters::default() });
         let (shop, alice) = (world.open_merchant("shop", float(0, 0)), world.open("alice", ONE, 0));
         let mut deliveries = Vec::new();
@@ -419,7 +419,7 @@ fn a_block_leaves_deliveries_to_the_next_if_their_outcomes_and_the_waiting_refun
             let items = each(&mut world, std::iter::repeat_n((shop, alice), 8_192));
             world.submit(ONE, &items);
         }
-        assert_eq!(world.block(ONE, Vec::new(), deliveries).outcomes.late.len(), applied * 1_024);
+        assert_eq!(world.block(ONE, Vec::new(), deliveries).outcomes.late.len(), 28 * 1_024);
         world.relay();
         assert_eq!(world.balance(ONE, alice), "28672");
         world.books();

@@ -8,6 +8,7 @@ use tributary_chain::Body;
 use tributary_chain::epoch::EpochStep;
 use tributary_chain::succession::ValidatorStep;
 use tributary_ledger::check_body_limits;
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_types::TimeMs;
 
 use crate::bft::{self, Candidate, Turn};
@@ -75,6 +76,8 @@ impl Replica {
         }
         let size = BodySize::of(body, candidate.bytes.len());
         require(check_body_limits(body, candidate.bytes.len()).is_ok(), Objection::Form)?;
+        let may_be_old_proposer = self.ledger.rules_version() <= RULES_OF_THIRD_RELEASE;
+        require(may_be_old_proposer || !size.has_too_many_entries(), Objection::Form)?;
         let mut clocks = body.clocks.clone();
         clocks.retain(|report| self.ledger.validators().is_member(report.validator));
         let time = median(&clocks);

@@ -4,6 +4,7 @@ use tributary_chain::body::{
     BODY_BATCHES_MAX, BODY_BYTES_MAX, BODY_DELIVERIES_MAX, BODY_PAYMENTS_MAX,
 };
 use tributary_chain::{Batch, Body, Delivery};
+use tributary_ledger::limits::BODY_ENTRIES_MAX;
 use tributary_types::{Encode as _, canonical_enum};
 
 /// What a request puts into a block.
@@ -29,6 +30,10 @@ impl Item {
         }
     }
 
+    fn messages(&self) -> usize {
+        if let Self::Delivery(delivery) = self { delivery.messages.len() } else { 0 }
+    }
+
     /// Its place among the batches or the deliveries of a body. A copy that differs at all does not count.
     pub(crate) fn place_in(&self, body: &Body) -> Option<usize> {
         match self {
@@ -48,6 +53,7 @@ fn outcomes_of(batch: &Batch) -> usize {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct BodySize {
     deliveries: usize,
+    messages: usize,
     batches: usize,
     outcomes: usize,
     bytes: usize,
@@ -56,7 +62,13 @@ pub(crate) struct BodySize {
 impl BodySize {
     pub fn of(body: &Body, bytes: usize) -> Self {
         let outcomes = body.batches.iter().map(outcomes_of).sum();
-        Self { deliveries: body.deliveries.len(), batches: body.batches.len(), outcomes, bytes }
+        let messages = body.deliveries.iter().map(|it| it.messages.len()).sum();
+        let (deliveries, batches) = (body.deliveries.len(), body.batches.len());
+        Self { deliveries, messages, batches, outcomes, bytes }
+    }
+
+    pub const fn has_too_many_entries(self) -> bool {
+        self.items() > 1 && self.messages + self.outcomes > BODY_ENTRIES_MAX
     }
 
     pub const fn items(self) -> usize {
@@ -67,21 +79,23 @@ impl BodySize {
         self.add_counted(item, item.outcomes(), bytes);
     }
 
-    pub(super) const fn add_counted(&mut self, item: &Item, outcomes: usize, bytes: usize) {
+    pub(super) fn add_counted(&mut self, item: &Item, outcomes: usize, bytes: usize) {
         match item {
             Item::Batch(_) => self.batches += 1,
             Item::Delivery(_) => self.deliveries += 1,
         }
+        self.messages += item.messages();
         self.outcomes += outcomes;
         self.bytes += bytes;
     }
 
     pub fn has_room(self, item: &Item, bytes: usize) -> bool {
-        self.has_room_for(item.outcomes(), bytes)
+        self.has_room_for(item, item.outcomes(), bytes)
     }
 
-    pub(super) const fn has_room_for(self, outcomes: usize, bytes: usize) -> bool {
+    pub(super) fn has_room_for(self, item: &Item, outcomes: usize, bytes: usize) -> bool {
         let fits = self.outcomes + outcomes <= BODY_PAYMENTS_MAX
+            && self.messages + item.messages() + self.outcomes + outcomes <= BODY_ENTRIES_MAX
             && self.bytes + bytes <= BODY_BYTES_MAX
             && self.deliveries < BODY_DELIVERIES_MAX
             && self.batches < BODY_BATCHES_MAX;

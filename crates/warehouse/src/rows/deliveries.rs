@@ -29,7 +29,7 @@ pub(crate) struct Delivered {
 /// The messages of one block that can cause a late outcome of a transfer.
 ///
 /// A chain neither applies nor verifies the messages that it has received before, so a relay can put
-/// any there. They count only where no new message explains an outcome, as after a full block has left them.
+/// any there. They count only where no new message explains an outcome, as after a refused delivery.
 #[derive(Debug, Default)]
 pub(super) struct Messages {
     new: Transfers,
