@@ -233,7 +233,7 @@ impl Action {
             }
             Self::ChangeCharter(_) | Self::ChangeClearing(_) => (8, Cluster, AllowsPayments),
             Self::ChangeTopology(_) => (8, Cluster, Other),
-            Self::Clear(order) if matches!(order.step, AgentStep::CloseLost(_)) => {
+            Self::Clear(order) if matches!(order.step, AgentStep::Reconciled(_)) => {
                 (9, Target::Scheme, Other)
             }
             Self::Clear(_) => (8, Target::Scheme, Other),

@@ -8,7 +8,7 @@ use tributary_chain::shape::ShapeBytes;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{
-    AccountId, AssetId, ChainId, PaymentId, PaymentRecord, Slot, TimeMs, canonical, canonical_enum,
+    AccountId, AssetId, ChainId, InstitutionId, PaymentId, PaymentRecord, Slot, TimeMs, canonical, canonical_enum,
 };
 
 use crate::features::charter::{CharterNotice, ConsortiumNotice};
@@ -39,8 +39,8 @@ pub(crate) enum ShapeMessage {
     Compliance(ComplianceNotice),
     /// All lost chains, and the number of active ones.
     GivenUp((Vec<ChainId>, u64)),
-    /// After a restore: its epoch, and the assets in which members cannot pay each other.
-    Paused((ShortId, Vec<AssetId>)),
+    /// After a restore: its epoch, and who cannot pay others in which asset. `None` means all.
+    Paused((ShortId, Vec<(AssetId, Option<InstitutionId>)>)),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -120,7 +120,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     30 => ExchangeLeg(ExchangeLeg),
     31 => Consortium(ConsortiumNotice),
     32 => GivenUp((Vec<ChainId>, u64)),
-    33 => Paused((ShortId, Vec<AssetId>)),
+    33 => Paused((ShortId, Vec<(AssetId, Option<InstitutionId>)>)),
     64 => Epochs(Vec<Epoch>),
 });
 

@@ -35,7 +35,7 @@ pub struct Choices {
     /// The assets for which the chain wants opening positions.
     pub(crate) uncounted: Vec<AssetId>,
     /// The assets in which members cannot pay each other after a restore.
-    pub(super) paused: Vec<AssetId>,
+    pub(super) paused: Vec<(AssetId, Option<InstitutionId>)>,
 }
 
 /// A message about the shape, as far as the model reads it.

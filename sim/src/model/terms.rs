@@ -217,7 +217,8 @@ impl Chain {
             let ends_open_hold = purpose
                 .named_hold()
                 .is_some_and(|id| self.hold_between(&signed.payment, id).is_ok());
-            if !ends_open_hold {
+            let is_void = matches!(purpose, Purpose::Void(_));
+            if !ends_open_hold || is_void && self.is_hold_paused(&signed.payment) {
                 self.check_turn(&signed.payment)?;
             }
         }

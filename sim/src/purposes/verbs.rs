@@ -82,7 +82,11 @@ impl Sandbox {
             let asset = scheme.asset.id;
             self.govern(ClearingChange::SetBacking((scheme.asset, Backing::Agent(BANK))).into())?;
             if let Some(epoch) = self.hf().epochs().present() {
-                self.act_as_agent(asset, AgentStep::Resume(epoch))?;
+                let step = match self.hf().rules().version {
+                    0..=8 => AgentStep::Resume(epoch),
+                    _ => AgentStep::Reconciled((epoch, 0)),
+                };
+                self.act_as_agent(asset, step)?;
             }
         }
         for regulator in in_force(self.hf()).regulators {

@@ -271,5 +271,7 @@ fn a_restore_ends_the_cursors_of_clearing_and_no_id_names_two_events() {
     wait_until("the finding", WAIT, || {
         cluster.run(&["status", "--wait", "60"]).contains("must enter the wires")
     });
-    cluster.says("clearing resume", 0, &["not compared with the bank's totals"]);
+    cluster.says("clearing resume", 1, &["--since TIME --paid-in AMOUNT"]);
+    let totals = "--since 2020-01-01T00:00:00Z --paid-in 0.10 --paid-out 0.00 --last-window 0";
+    cluster.says(&format!("clearing resume {totals}"), 0, &["Windows can close"]);
 }

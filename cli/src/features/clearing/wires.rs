@@ -1,6 +1,6 @@
 //! The agent confirms wires, and every member reads its own in the log.
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
@@ -143,17 +143,12 @@ pub(super) async fn resume(context: &ClearingContext, totals: Totals) -> Result<
             result => outcome(result)?,
         }
     } else {
-        ensure!(
-            !clearing.needs_totals(&scheme).await?,
-            "the restore has lost wires, and an omitted one would be wired twice. Give the totals of \
-             your bank's statement by --since, --paid-in, --paid-out and --last-window"
-        );
         definite(clearing.resume(scheme.asset.id, epoch).await)?;
         tell("The wires were not compared with the bank's totals.");
     }
     tell("Windows can close and cover can leave again.");
     if was_paused {
-        tell("Members can pay each other as soon as removed cover is recalled from the chains.");
+        tell("Members can pay each other, except those with negative headroom in `clearing positions`.");
     }
     show_scheme(context, &scheme.asset).await
 }

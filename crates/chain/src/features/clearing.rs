@@ -90,10 +90,11 @@ pub enum AgentStep {
     Release((u64, InstitutionId)),
     Schedule(Option<Schedule>),
     /// All wires since the backup are entered again. It names the epoch that the restore began.
+    /// From protocol version 9 on, only [`AgentStep::Reconciled`] resumes.
     Resume(ShortId),
-    /// The restore that began this epoch has lost the windows up to this number. They close
-    /// empty, so that no number is wired twice.
-    CloseLost((ShortId, u64)),
+    /// Resumes in this epoch, because the journal has the bank's totals. The lost windows up to
+    /// this number close empty, so that no number is wired twice.
+    Reconciled((ShortId, u64)),
 }
 canonical_enum!(AgentStep, "agent's step", {
     1 => Confirm(Wire),
@@ -101,7 +102,7 @@ canonical_enum!(AgentStep, "agent's step", {
     3 => Release((u64, InstitutionId)),
     4 => Schedule(Option<Schedule>),
     5 => Resume(ShortId),
-    6 => CloseLost((ShortId, u64)),
+    6 => Reconciled((ShortId, u64)),
 });
 
 /// Money that moves outside the ledger, between a member and the agent.

@@ -119,6 +119,10 @@ impl Ledger {
         match purpose {
             // These check later whether an earlier payment waits for clearing headroom.
             Purpose::Plain | Purpose::Exchange(_) => {}
+            // A void must not overtake a capture that a pause has refused.
+            Purpose::Void(_) if core.is_hold_paused(context.payment) => {
+                core.check_headroom_queue(context)?;
+            }
             // The money of an open hold is set aside, so its end waits for no other payment.
             _ if purpose
                 .named_hold()

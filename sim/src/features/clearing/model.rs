@@ -156,7 +156,7 @@ impl Chain {
         amount: i128,
         line: &'static str,
     ) -> Result<(), Refused> {
-        let is_paused = party.is_some() && self.clearing.pause.has(payment.asset);
+        let is_paused = party.is_some() && self.clearing.pause.has(payment.asset, party);
         if !is_paused && amount <= self.figures(payment.asset, party).share {
             return self.tally(Ok("clearing: within the share"));
         }

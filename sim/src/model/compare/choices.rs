@@ -47,7 +47,7 @@ impl Model {
             in_flight: ordered.map(|it| (it.group.number, it.group.slots)),
             sealed: Vec::new(),
             uncounted: uncounted(ledger),
-            paused: ledger.paused_assets().to_vec(),
+            paused: ledger.paused_payers().to_vec(),
         };
         let Some(chain) = self.chains.get(&id) else { return Ok(choices) };
         for status in ledger.channel_status() {
@@ -120,7 +120,7 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
         )),
         32 => Told::Order(Note::GivenUp(Decode::decode(reader)?)),
         31 => Told::Order(Note::Consortium(known(reader)?)),
-        33 => Told::Order(Note::Paused(<(u64, Vec<AssetId>)>::decode(reader)?.1)),
+        33 => Told::Order(Note::Paused(<(u64, Vec<(AssetId, Party)>)>::decode(reader)?.1)),
         64 => Told::Order(Note::Epochs(Decode::decode(reader)?)),
         // The signers, 23, and the profiles, 28, travel with their accounts in the model.
         6 | 9 | 20 | 23 | 28 => Told::Other,

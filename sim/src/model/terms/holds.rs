@@ -88,6 +88,10 @@ impl Chain {
             return Err(if is_own { refused } else { refused.code.into() });
         }
         self.check_payees(&legs)?;
+        if self.is_hold_paused(payment) {
+            self.postpone(payment);
+            return Err(OutcomeCode::NoHeadroom.into());
+        }
         self.terms.holds.remove(&(payment.debit, id));
         if rest > 0 {
             self.keep_hold(Hold { rest, ..hold });

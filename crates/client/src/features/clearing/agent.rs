@@ -98,7 +98,7 @@ impl Clearing<'_> {
     }
 
     /// Declares that all wires since the backup are entered again. [`Clearing::awaited_wires`] tells the epoch.
-    /// Nothing checks that, so prefer [`Clearing::reconcile`].
+    /// Nothing checks that, so protocol version 9 refuses it with `status_conflict`: use [`Clearing::reconcile`].
     ///
     /// # Errors
     /// [`OperationError`].
@@ -107,7 +107,7 @@ impl Clearing<'_> {
     }
 
     /// Waits for the chains' reports, and returns those that have not come.
-    pub(super) async fn late_chains(self, asset: AssetId) -> Result<Vec<ChainId>, AskError> {
+    async fn late_chains(self, asset: AssetId) -> Result<Vec<ChainId>, AskError> {
         let hf_chain = self.client.genesis().hf_chain();
         let interval =
             Duration::from_millis(self.client.admin().settlement_interval_ms(hf_chain).await?);

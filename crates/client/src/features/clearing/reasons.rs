@@ -40,7 +40,7 @@ const fn of_change(change: &ClearingChange, code: OutcomeCode) -> Option<&'stati
 }
 
 const fn of_step(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
-    use AgentStep::{Close, CloseLost, Confirm, Release, Resume};
+    use AgentStep::{Close, Confirm, Reconciled, Release, Resume};
     use OutcomeCode::{
         InsufficientFunds, KeyReused, LimitReached, Malformed, NoHeadroom, RegistryConflict,
         StatusConflict, Unauthorized,
@@ -52,8 +52,13 @@ const fn of_step(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
         (StatusConflict, Confirm(Wire { is_lost: true, .. })) => {
             "lost wires are taken only after a restore, until the agent resumes"
         }
-        (StatusConflict, CloseLost(_)) => "the agent has resumed already",
-        (LimitReached, CloseLost(_)) => {
+        (StatusConflict, Resume(_)) => {
+            "an omitted wire would be wired twice, so give the totals of your bank's statement: run \
+             `tributary clearing resume --currency CODE --since TIME --paid-in AMOUNT --paid-out AMOUNT \
+             --last-window N`, or call `Clearing::reconcile`"
+        }
+        (StatusConflict, Reconciled(_)) => "the agent has resumed already",
+        (LimitReached, Reconciled(_)) => {
             "too many windows would close, or the journal is full: check the last window's number. A lower one only reuses numbers"
         }
         (StatusConflict, _) => {
@@ -69,7 +74,7 @@ const fn of_step(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
             "the window has no open transfer of this member, or its payout is not released"
         }
         (RegistryConflict, Close(_)) => "that is not the open window",
-        (RegistryConflict, Resume(_) | CloseLost(_)) => "that is not the present epoch",
+        (RegistryConflict, Resume(_) | Reconciled(_)) => "that is not the present epoch",
         (
             Malformed,
             Confirm(Wire {

@@ -49,10 +49,8 @@ impl Clearing<'_> {
         if !differences.is_empty() {
             return Err(WindowError::TotalsDiffer(differences.join(", and ")));
         }
-        // Only reported shares are recalled before payments go on.
-        self.late_chains(asset).await?;
-        if bank.last_window > scheme.windows && self.has_pauses().await? {
-            self.order(asset, AgentStep::CloseLost((epoch, bank.last_window))).await?;
+        if self.has_pauses().await? {
+            return Ok(self.order(asset, AgentStep::Reconciled((epoch, bank.last_window))).await?);
         }
         Ok(self.resume(asset, epoch).await?)
     }
@@ -65,17 +63,6 @@ impl Clearing<'_> {
         Ok(scheme.is_enforced
             && self.awaited_wires(scheme).await?.is_some()
             && self.has_pauses().await?)
-    }
-
-    /// Whether the restore is known to have lost wires, under protocol version 9 or later.
-    ///
-    /// # Errors
-    /// [`AskError`] if the HF chain does not answer.
-    #[doc(hidden)]
-    pub async fn needs_totals(self, scheme: &Scheme) -> Result<bool, AskError> {
-        let Some(cut) = self.cut(scheme).await? else { return Ok(false) };
-        Ok(self.has_pauses().await?
-            && self.wires_since(scheme.asset.id, cut).await?.iter().any(|it| it.is_lost))
     }
 
     async fn has_pauses(self) -> Result<bool, AskError> {

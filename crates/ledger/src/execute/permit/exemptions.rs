@@ -45,6 +45,9 @@ impl<'a> Permit<'a> {
         let leg_rows = chain.find_split_rows(core, context, legs.all)?;
         let (rows, amount) = (leg_rows[leg_rows.len() - 1], sum_of(legs.all));
         core.accounts.row(rows.0.number()).debits_after(amount)?;
+        if core.is_hold_paused(context.payment) {
+            core.check_pause(context.payment)?;
+        }
         core.release_hold(hold, amount);
         core.compliance.exclude_from_limits(hold.payer, amount);
         core.take_checked_headroom(TOKEN, legs.all);

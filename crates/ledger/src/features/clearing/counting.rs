@@ -2,7 +2,7 @@
 //! headroom: what it may still owe others. Each chain has its own share of that headroom.
 //!
 //! A function here that can refuse is the last check of its payment, and also its first write. A payment
-//! that ends later reserves its amount now, so its end is never refused.
+//! that ends later reserves its amount now, so only a pause can refuse a capture.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
@@ -250,9 +250,14 @@ impl Core {
         self.tallies.postponed.extend(accounts.filter(|it| it.class() != AccountClass::Issuer));
     }
 
+    /// Whether the hold that a capture or void names may rest on cover that was wired back.
+    pub(crate) fn is_hold_paused(&self, payment: &Payment) -> bool {
+        self.tallies.is_paused(payment) && Flow::of(payment).is_some()
+    }
+
     #[inline(always)]
-    fn check_pause(&mut self, payment: &Payment) -> Result<(), Refusal> {
-        if self.tallies.is_paused(payment.asset) {
+    pub(crate) fn check_pause(&mut self, payment: &Payment) -> Result<(), Refusal> {
+        if self.tallies.is_paused(payment) {
             self.postpone(payment);
             return Err(OutcomeCode::NoHeadroom.into());
         }

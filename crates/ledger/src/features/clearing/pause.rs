@@ -1,17 +1,23 @@
 //! After a restore, members cannot pay each other in an enforced asset that has an agent.
 //!
 //! The backup may have cover that was wired back since. So the pause lasts until the agent has entered
-//! the lost wires, and the HF chain has recalled the shares that these leave without cover.
+//! the lost wires. These are taken from the HF chain's own share. A member stays paused while that is
+//! negative, because its shares and holds on the other chains then exceed its cover.
 
 use tributary_chain::epoch::ShortId;
-use tributary_types::{AssetId, ChainId, canonical};
+use tributary_types::payment::Payment;
+use tributary_types::{AssetId, ChainId, InstitutionId, canonical};
 
 use super::house::ClearingHouse;
-use super::{Scheme, Tallies, of_asset};
+use super::{Tallies, of_asset};
 use crate::ledger::Ledger;
+use crate::limits::CLEARING_MEMBERS_MAX;
 use crate::resharding::ShapeMessage;
 use crate::state::Core;
 use crate::state::parts::Optional;
+
+/// An asset, and the member that cannot pay others in it. `None` stands for all members.
+type Payer = (AssetId, Option<InstitutionId>);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pause {
@@ -19,14 +25,14 @@ pub(crate) struct Pause {
     pub(super) awaits_list: bool,
     /// That of the list.
     epoch: Option<ShortId>,
-    assets: Vec<AssetId>,
+    payers: Vec<Payer>,
     /// On the HF chain: those that were sent the list.
     told: Vec<ChainId>,
 }
 canonical!(Pause {
     awaits_list: bool,
     epoch: Option<ShortId>,
-    assets: Vec<AssetId>,
+    payers: Vec<Payer>,
     told: Vec<ChainId>,
 });
 
@@ -37,24 +43,31 @@ impl Optional for Pause {
 }
 
 impl Ledger {
-    /// The assets in which members cannot pay each other, by the HF chain's last list.
+    /// Who cannot pay other members in which asset, by the HF chain's last list. `None` means all.
     #[must_use]
-    pub fn paused_assets(&self) -> &[AssetId] {
-        &self.core.tallies.pause.get().assets
+    pub fn paused_payers(&self) -> &[(AssetId, Option<InstitutionId>)] {
+        &self.core.tallies.pause.get().payers
+    }
+
+    /// Whether a restore keeps this member from paying others on this chain.
+    #[must_use]
+    pub fn is_payer_paused(&self, asset: AssetId, member: InstitutionId) -> bool {
+        self.core.tallies.is_in_pause((asset, Some(member)))
     }
 }
 
 impl Tallies {
     #[inline(always)]
-    pub(super) fn is_paused(&self, asset: AssetId) -> bool {
+    pub(super) fn is_paused(&self, payment: &Payment) -> bool {
         let pause = self.pause.get();
-        (pause.awaits_list || !pause.assets.is_empty()) && self.is_in_pause(asset)
+        (pause.awaits_list || !pause.payers.is_empty())
+            && self.is_in_pause((payment.asset, Some(payment.debit.institution())))
     }
 
     #[cold]
-    fn is_in_pause(&self, asset: AssetId) -> bool {
-        let pause = self.pause.get();
-        (pause.awaits_list || pause.assets.contains(&asset))
+    fn is_in_pause(&self, (asset, member): Payer) -> bool {
+        let Pause { awaits_list, payers, .. } = self.pause.get();
+        (*awaits_list || payers.contains(&(asset, None)) || payers.contains(&(asset, member)))
             && self.scheme(asset).is_some_and(|it| it.is_enforced && it.backing.agent().is_some())
     }
 }
@@ -71,9 +84,9 @@ impl Core {
     }
 
     /// A list of another epoch has waited in its channel across a restore.
-    pub(crate) fn learn_pause(&mut self, epoch: ShortId, assets: Vec<AssetId>) {
+    pub(crate) fn learn_pause(&mut self, epoch: ShortId, payers: Vec<Payer>) {
         if self.epochs().present() == Some(epoch) {
-            *self.tallies.pause.change() = Pause { epoch: Some(epoch), assets, ..Pause::default() };
+            *self.tallies.pause.change() = Pause { epoch: Some(epoch), payers, ..Pause::default() };
         }
     }
 }
@@ -82,30 +95,32 @@ impl ClearingHouse {
     pub(super) fn publish_pause(&self, core: &mut Core) {
         let epoch = core.rules.version.pauses_clearing.then(|| core.epochs().present());
         let Some(epoch) = epoch.flatten() else { return };
-        let paused = self.schemes.rows().iter().filter(|it| self.needs_pause(core, it));
-        let assets: Vec<_> = paused.map(|it| it.asset.id).collect();
-        let before = core.tallies.pause.get();
-        if before.epoch != Some(epoch) || before.assets != assets {
-            core.learn_pause(epoch, assets.clone());
+        let (before, payers) = (core.tallies.pause.get(), self.payers_to_pause(core));
+        if before.epoch != Some(epoch) || before.payers != payers {
+            core.learn_pause(epoch, payers.clone());
         }
         for chain in core.chains_to_tell(&core.tallies.pause.get().told) {
-            core.channels.send(chain, ShapeMessage::Paused((epoch, assets.clone())).into());
+            core.channels.send(chain, ShapeMessage::Paused((epoch, payers.clone())).into());
             core.tallies.pause.change().told.push(chain);
         }
     }
 
-    fn needs_pause(&self, core: &Core, scheme: &Scheme) -> bool {
-        let asset = scheme.asset.id;
-        scheme.is_enforced && scheme.backing.agent().is_some() && core.awaits_wires(scheme)
-            || core.tallies.is_paused(asset) && self.awaits_recall(core, asset)
-    }
-
-    /// Whether a user chain could spend cover that a lost wire has taken from the HF chain's share.
-    fn awaits_recall(&self, core: &Core, asset: AssetId) -> bool {
-        let accounts = self.accounts.range(of_asset(asset)).map(|(_, account)| account);
-        accounts
-            .filter(|account| core.own_share(asset, account.holder) < 0)
-            .flat_map(|account| &account.chains)
-            .any(|it| it.chain != core.rules.chain && core.is_active(it.chain) && it.expected() > 0)
+    fn payers_to_pause(&self, core: &Core) -> Vec<Payer> {
+        let (before, mut payers) = (core.tallies.pause.get(), Vec::new());
+        for scheme in self.schemes.rows() {
+            let asset = scheme.asset.id;
+            if scheme.is_enforced && scheme.backing.agent().is_some() && core.awaits_wires(scheme) {
+                payers.push((asset, None));
+            } else if before.awaits_list || !before.payers.is_empty() {
+                let short: Vec<_> = (self.accounts.range(of_asset(asset)))
+                    .map(|(_, account)| (asset, account.holder))
+                    .filter(|it| core.own_share(asset, it.1) < 0 && core.tallies.is_in_pause(*it))
+                    .collect();
+                // The list must fit one message.
+                let fits = short.is_empty() || payers.len() < CLEARING_MEMBERS_MAX;
+                payers.extend(if fits { short } else { vec![(asset, None)] });
+            }
+        }
+        payers
     }
 }

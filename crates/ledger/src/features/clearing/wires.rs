@@ -71,7 +71,7 @@ impl ClearingHouse {
                 let scheme = self.schemes.row_mut(number);
                 (scheme.schedule, scheme.next_closing) = (schedule, next);
             }
-            AgentStep::CloseLost((epoch, last)) => {
+            AgentStep::Reconciled((epoch, last)) => {
                 ensure(core.epochs().present() == Some(epoch), RegistryConflict)?;
                 if last > scheme.windows {
                     ensure(awaits_wires, StatusConflict)?;
@@ -79,9 +79,11 @@ impl ClearingHouse {
                     ensure(self.has_room_beside_wires(asset), LimitReached)?;
                     self.close_lost(number, sender, last, time);
                 }
+                self.schemes.row_mut(number).epoch = Some(epoch);
             }
             AgentStep::Resume(epoch) => {
                 ensure(core.epochs().present() == Some(epoch), RegistryConflict)?;
+                ensure(!awaits_wires || !core.rules.version.pauses_clearing, StatusConflict)?;
                 self.schemes.row_mut(number).epoch = Some(epoch);
             }
         }

@@ -32,11 +32,14 @@ impl ClearingChecks {
         if let Some((chain, _)) = self.sent.iter().find(|(_, (_, last))| *last > since) {
             return Some(format!("chain {chain} still sends messages"));
         }
-        for Scheme { asset, chains, .. } in schemes(context.checks.ledger(context.cluster.hf)?) {
+        let hf = context.checks.ledger(context.cluster.hf)?;
+        for Scheme { asset, chains, .. } in schemes(hf) {
             for (chain, ledger) in
                 context.checks.predicted.ledgers().iter().filter(|it| context.is_active(*it.0))
             {
-                if ledger.paused_assets().contains(&asset.id) && !self.books[&asset.id].awaits_wires
+                let mut paused = ledger.paused_payers().iter().filter(|it| it.0 == asset.id);
+                if paused.any(|it| it.1.is_none() || !hf.paused_payers().contains(it))
+                    && !self.books[&asset.id].awaits_wires
                 {
                     return Some(format!("chain {chain} still pauses asset {}", asset.id));
                 }
@@ -85,6 +88,9 @@ impl ClearingChecks {
                 let headroom =
                     own.cover.plus(own.opening).plus(own.settled).plus(net).minus(reserved);
                 check_shares(ledgers, hf, (asset, Some(member)), [headroom, reserved], tally)?;
+                if !headroom.is_negative() && hf.paused_payers().contains(&(asset, Some(member))) {
+                    return Err(format!("{member} has cover in asset {asset}, and stays paused"));
+                }
                 is_enough &= !headroom.is_negative();
             }
             if is_enough && scheme.is_enforced && scheme.covered_since.is_none() {

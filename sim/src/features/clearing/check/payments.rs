@@ -80,6 +80,8 @@ impl Payments {
             self.open.remove(&key);
         }
         let open = Open { payment: *payment, rest: amount, chain, until: None };
+        // A list of paused members arrives before the batches of its block.
+        let is_paused = || ledger.is_payer_paused(payment.asset, payment.debit.institution());
         match (origin.terms.map(|it| &it.purpose), receipt.code) {
             (_, code) if code.is_pending() => _ = self.open.insert(key, open),
             (Some(Purpose::Hold { duration_ms }), OutcomeCode::Held) => {
@@ -90,6 +92,9 @@ impl Payments {
             }
             (Some(Purpose::Void(id)), OutcomeCode::Voided) => _ = self.open.remove(&(user, *id)),
             (Some(capture), OutcomeCode::Committed) if let Some(id) = capture.named_hold() => {
+                if is_paused() {
+                    return Err(format!("{payment:?} captures a hold of a paused member"));
+                }
                 let amount =
                     amount.plus(capture.legs().iter().map(|it| Balance::from(it.amount)).sum());
                 self.open.entry((user, id)).and_modify(|it| it.rest = it.rest.minus(amount));
@@ -97,6 +102,7 @@ impl Payments {
             (Some(capture), OutcomeCode::NoHeadroom) if let Some(id) = capture.named_hold() => {
                 let fits = |it: &&Open| {
                     it.until.is_some()
+                        && !is_paused()
                         && it.chain == chain
                         && !it.rest.is_zero()
                         && (it.payment.credit, it.payment.asset) == (payment.credit, payment.asset)

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::clearing::{AgentStep, Backing, OpeningPosition, Wire, WireKey, WirePurpose};
-use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery, Viewer};
+use tributary_ledger::clearing::Viewer;
+use tributary_ledger::rules_version::RULES_WITH_RECOVERY;
 use tributary_ledger::{Balance, Ledger};
 use tributary_types::payment::Payment;
 use tributary_types::{AssetId, BlockHeight, ChainId, InstitutionId, PaymentKind};
@@ -17,7 +18,7 @@ pub(super) struct Books {
     pub(super) backing: Option<Backing>,
     pub(super) is_covered: bool,
     pub(super) awaits_wires: bool,
-    is_paused: bool,
+    paused: BTreeSet<InstitutionId>,
     pub(super) supply: Balance,
     pub(super) members: BTreeMap<InstitutionId, Member>,
     /// The number of the last window, and its last blocks.
@@ -96,13 +97,15 @@ impl Books {
                 let own = self.members.entry(line.1).or_default();
                 own.settled = own.settled.minus(*claim);
             }
-            AgentStep::CloseLost((epoch, last)) => {
+            AgentStep::Resume(epoch) | AgentStep::Reconciled((epoch, _)) => {
                 require(ledger.epochs().present() == Some(epoch), "it names another epoch")?;
-                require(self.awaits_wires || last <= self.windows, "no restore has lost them")?;
-                self.windows = self.windows.max(last);
-            }
-            AgentStep::Resume(epoch) => {
-                require(ledger.epochs().present() == Some(epoch), "it names another epoch")?;
+                let rules = ledger.rules();
+                if let AgentStep::Reconciled((_, last)) = *step {
+                    require(self.awaits_wires || last <= self.windows, "no restore has lost them")?;
+                    self.windows = self.windows.max(last);
+                } else if rules.version >= RULES_WITH_RECOVERY && rules.since < ledger.header().height {
+                    require(!self.awaits_wires, "the bank's totals were not compared")?;
+                }
                 if std::mem::take(&mut self.awaits_wires) {
                     tally.count("clearing: resumed after a restore");
                 }
@@ -145,18 +148,12 @@ impl Books {
         require(self.awaits_wires, "no restore has lost it")
     }
 
-    /// When a pause ends, no other chain has a share of a member whose share here is negative.
+    /// A member's pause ends only when its cover meets all shares and holds on other chains.
     pub(super) fn check_recall(&mut self, asset: AssetId, hf: &Ledger) -> Result<(), String> {
-        let is_paused = hf.paused_assets().contains(&asset);
-        if !std::mem::replace(&mut self.is_paused, is_paused) || is_paused {
-            return Ok(());
-        }
         for own in hf.positions(Viewer::Auditor, asset).positions {
-            let query = ClearingQuery::Headroom { asset, member: Some(own.institution) };
-            if let Some(ClearingAnswer::Headroom(all)) = hf.read_clearing(Viewer::Auditor, &query)
-                && own.share.is_negative()
-                && all.iter().any(|it| it.level.headroom > own.share)
-            {
+            if hf.is_payer_paused(asset, own.institution) {
+                self.paused.insert(own.institution);
+            } else if self.paused.remove(&own.institution) && own.share.is_negative() {
                 return Err(format!("the pause of asset {asset} ends before the recall: {own:?}"));
             }
         }

@@ -73,6 +73,7 @@ impl Chain {
         if backing != Some(Backing::Agent(by)) || self.governance.is_suspended(by) {
             return self.tally(Err((Unauthorized, "clearing: refused, not the agent")));
         }
+        let needs_totals = self.version().pauses_clearing;
         let books = &mut self.books(asset).agent;
         match order.step {
             AgentStep::Confirm(ref wire) => {
@@ -102,14 +103,15 @@ impl Chain {
                     .filter(|(old, _)| *old == new)
                     .or(Some((new, next_closing(new, now))));
             }
-            AgentStep::Resume(named) | AgentStep::CloseLost((named, _)) if epoch != Some(named) => {
+            AgentStep::Resume(named) | AgentStep::Reconciled((named, _)) if epoch != Some(named) => {
                 return Err(RegistryConflict.into());
             }
+            AgentStep::Resume(_) if needs_totals => require(!books.awaits_wires, StatusConflict)?,
             AgentStep::Resume(_) => books.awaits_wires = false,
-            AgentStep::CloseLost((_, last)) => {
+            AgentStep::Reconciled((_, last)) => {
                 require(books.awaits_wires || last <= books.windows, StatusConflict)?;
                 require(last <= books.windows + LOST_WINDOWS_MAX, LimitReached)?;
-                books.windows = books.windows.max(last);
+                (books.windows, books.awaits_wires) = (books.windows.max(last), false);
             }
         }
         Ok(())

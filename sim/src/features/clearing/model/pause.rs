@@ -1,9 +1,11 @@
 //! After a restore, agents enter the lost wires, and members cannot pay each other meanwhile.
 //!
-//! The ledger chooses when the pause of a resumed asset ends, because that waits for its recalls.
+//! The ledger chooses when a member of a resumed asset can pay again, because that waits for its recalls.
 
 use tributary_types::AssetId;
+use tributary_types::payment::Payment;
 
+use super::{Party, is_to_other};
 use crate::model::chain::Chain;
 use crate::model::difference::Difference;
 use crate::model::rules::Version;
@@ -12,20 +14,29 @@ use crate::model::rules::Version;
 pub(crate) struct Pause {
     /// All assets are paused until the first list of the epoch.
     awaits_list: bool,
-    pub assets: Vec<AssetId>,
+    /// Each with one paused member, or `None` for all.
+    pub assets: Vec<(AssetId, Party)>,
 }
 
 impl Pause {
-    pub(super) fn has(&self, asset: AssetId) -> bool {
-        self.awaits_list || self.assets.contains(&asset)
+    pub(super) fn has(&self, asset: AssetId, member: Party) -> bool {
+        self.awaits_list || [None, member].iter().any(|it| self.assets.contains(&(asset, *it)))
     }
 
-    pub fn set(&mut self, assets: &[AssetId]) {
+    pub fn set(&mut self, assets: &[(AssetId, Party)]) {
         *self = Self { awaits_list: false, assets: assets.to_vec() };
     }
 }
 
 impl Chain {
+    /// Takes a capture or a void.
+    pub(crate) fn is_hold_paused(&self, payment: &Payment) -> bool {
+        is_to_other(payment)
+            && self.clearing.is_enforced(payment.asset)
+            && self.clearing.issuer(payment.asset).is_none()
+            && self.clearing.pause.has(payment.asset, Some(payment.debit.institution()))
+    }
+
     /// An epoch begins.
     pub(crate) fn pause_clearing(&mut self) {
         self.clearing.pause.awaits_list = self.version().pauses_clearing
@@ -36,7 +47,7 @@ impl Chain {
     }
 
     /// The HF chain's list must have every asset that waits for wires, and gains no other.
-    pub(crate) fn adopt_pause(&mut self, listed: &[AssetId]) -> Result<(), Difference> {
+    pub(crate) fn adopt_pause(&mut self, listed: &[(AssetId, Party)]) -> Result<(), Difference> {
         if !self.is_hf() {
             return Ok(());
         }
@@ -44,9 +55,9 @@ impl Chain {
         for (&asset, books) in &clearing.books {
             let is_limited = clearing.is_enforced(asset) && clearing.issuer(asset).is_none();
             let must = is_limited && books.agent.awaits_wires && version.pauses_clearing;
-            let may = must || is_limited && clearing.pause.has(asset);
-            let is_right = if listed.contains(&asset) { may } else { !must };
-            if !is_right {
+            let mut members = listed.iter().filter(|it| it.0 == asset && it.1.is_some());
+            let were_paused = members.all(|it| is_limited && clearing.pause.has(asset, it.1));
+            if listed.contains(&(asset, None)) != must || !were_paused {
                 return Err(self.differs(format!("whether {asset} is paused"), must, listed));
             }
         }

@@ -56,7 +56,7 @@ impl Workload {
         if let Some(epoch) = hf.epochs().present().filter(|it| scheme.epoch != Some(*it)) {
             steps.extend(self.lost_wire(scheme).map(AgentStep::Confirm));
             if hf.rules().version >= RULES_WITH_RECOVERY && self.prng.happens(RESUMES) {
-                steps.push(AgentStep::CloseLost((epoch, scheme.windows + self.prng.below(3))));
+                steps.push(AgentStep::Reconciled((epoch, scheme.windows + self.prng.below(3))));
             }
             steps.extend(self.prng.happens(RESUMES).then_some(AgentStep::Resume(epoch)));
         }

@@ -193,12 +193,13 @@ fn after_a_restore_cover_that_was_wired_back_cannot_be_spent() {
     let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(900))) };
     for (step, code) in [
         (AgentStep::Confirm(removal), Committed),
-        (AgentStep::CloseLost((ShortId(1), 2)), RegistryConflict),
-        (AgentStep::CloseLost((epoch, 20_260_301)), LimitReached),
-        (AgentStep::CloseLost((epoch, 2)), Committed),
+        (AgentStep::Resume(epoch), StatusConflict),
+        (AgentStep::Reconciled((ShortId(1), 2)), RegistryConflict),
+        (AgentStep::Reconciled((epoch, 20_260_301)), LimitReached),
+        (AgentStep::Reconciled((epoch, 2)), Committed),
         (AgentStep::Resume(epoch), Committed),
-        (AgentStep::CloseLost((epoch, 2)), Committed),
-        (AgentStep::CloseLost((epoch, 3)), StatusConflict),
+        (AgentStep::Reconciled((epoch, 2)), Committed),
+        (AgentStep::Reconciled((epoch, 3)), StatusConflict),
     ] {
         assert_eq!(it.try_step(OTHER, step), code);
     }
@@ -228,11 +229,11 @@ fn the_end_of_an_earlier_pause_does_not_end_a_later_one() {
     let mut it = Banks::with_cover(1_000);
     it.world.upgrade_running_chains(9);
     let first = it.restore(1);
-    assert_eq!(it.try_step(OTHER, AgentStep::Resume(first)), Committed);
+    assert_eq!(it.try_step(OTHER, AgentStep::Reconciled((first, 0))), Committed);
     let second = it.restore(2);
     assert!(it.world.carry(HF, TWO).unwrap() > 0);
     assert_eq!(it.try_to_pay(), NoHeadroom);
-    assert_eq!([it.step(AgentStep::Resume(second)), it.try_to_pay()], [Committed; 2]);
+    assert_eq!([it.step(AgentStep::Reconciled((second, 0))), it.try_to_pay()], [Committed; 2]);
 }
 
 #[test]
@@ -240,10 +241,42 @@ fn a_lost_removal_and_the_resume_in_one_block_still_wait_for_the_recall() {
     let mut it = Banks::with_cover(1_000);
     it.world.upgrade_running_chains(9);
     let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(900))) };
-    let items = [AgentStep::Confirm(removal), AgentStep::Resume(it.restore(1))].map(|step| {
+    let items = [AgentStep::Confirm(removal), AgentStep::Reconciled((it.restore(1), 0))].map(|step| {
         Item::Do(it.world.operation(Action::Clear(Box::new(AgentOrder { asset: GBP, step }))))
     });
     assert!(it.world.submit_as(HF, OTHER, &items).iter().all(|it| it.code == Committed));
-    assert_eq!(it.world.ledger(HF).paused_assets(), [GBP]);
+    assert_eq!(it.world.ledger(HF).paused_payers(), [(GBP, Some(BANK))]);
     assert_eq!((it.standing(BANK), it.try_to_pay()), ((0, 100), Committed));
+}
+
+#[test]
+fn a_hold_from_the_backup_is_captured_only_once_its_member_has_the_cover() {
+    for voids in [true, false] {
+        let mut it = Banks::with_cover(1_000);
+        it.world.upgrade_running_chains(9);
+        assert_eq!(it.confirm("own", OTHER, AddCover(amount(100))), Committed);
+        let [kept, spare] = [300, 200].map(|minor| it.payment(it.ann, it.cafe, minor));
+        assert_eq!([kept, spare].map(|hold| it.send(ONE, &hold, &holding())), [Held; 2]);
+        let epoch = it.restore(1);
+        let [capture, void] = [300, 200].map(|minor| it.payment(it.ann, it.cafe, minor));
+        let try_capture = |it: &mut Banks| {
+            it.world.settle();
+            it.world.settle();
+            it.world.send_as(OTHER, ONE, &capture, &terms(Purpose::Capture(kept.id))).code
+        };
+        assert_eq!(try_capture(&mut it), NoHeadroom);
+        let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(700))) };
+        let steps = [AgentStep::Confirm(removal), AgentStep::Reconciled((epoch, 0))];
+        assert_eq!(steps.map(|step| it.step(step)), [Committed; 2]);
+        assert_eq!((it.standing(BANK), try_capture(&mut it)), ((0, -200), NoHeadroom));
+        let issuer = AccountId::issuer(OTHER, GBP, TWO);
+        assert_eq!(it.pay(TWO, issuer, it.ben, 1), Committed, "other members go on");
+        if voids {
+            let voiding = terms(Purpose::Void(spare.id));
+            assert_eq!(it.world.send_as(OTHER, ONE, &void, &voiding).code, Voided);
+        } else {
+            assert_eq!(it.confirm("b", BANK, AddCover(amount(200))), Committed);
+        }
+        assert_eq!((try_capture(&mut it), it.standing(BANK)), (Committed, (-299, 1)));
+    }
 }
