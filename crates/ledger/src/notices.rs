@@ -8,7 +8,8 @@ use tributary_chain::shape::ShapeBytes;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{
-    AccountId, AssetId, ChainId, InstitutionId, PaymentId, PaymentRecord, Slot, TimeMs, canonical, canonical_enum,
+    AccountId, AssetId, ChainId, InstitutionId, PaymentId, PaymentRecord, Slot, TimeMs, canonical,
+    canonical_enum,
 };
 
 use crate::features::charter::{CharterNotice, ConsortiumNotice};

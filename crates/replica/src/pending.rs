@@ -240,7 +240,9 @@ impl Pending {
 
     /// Takes the item at this place of the queue, if a body of that size has room for it.
     fn take(&mut self, place: usize, size: &mut BodySize) -> Option<Queued> {
-        self.queue.get(place).filter(|it| size.has_room_for(&it.item, it.outcomes, it.bytes.len()))?;
+        self.queue
+            .get(place)
+            .filter(|it| size.has_room_for(&it.item, it.outcomes, it.bytes.len()))?;
         let queued = self.queue.remove(place)?;
         size.add_counted(&queued.item, queued.outcomes, queued.bytes.len());
         self.queue_outcomes -= queued.outcomes;

@@ -73,7 +73,7 @@ pub(crate) enum Note {
     Scheme(Scheme),
     Shares(AssetId, Vec<(Party, ShareOrder)>),
     Positions(Report),
-    Paused(Vec<AssetId>),
+    Paused(Vec<(AssetId, Party)>),
     Epochs(Vec<Epoch>),
     /// With the HF chain's version of the rules.
     Compliance(Update, u64),

@@ -148,7 +148,9 @@ pub(super) async fn resume(context: &ClearingContext, totals: Totals) -> Result<
     }
     tell("Windows can close and cover can leave again.");
     if was_paused {
-        tell("Members can pay each other, except those with negative headroom in `clearing positions`.");
+        tell(
+            "Members can pay each other, except those with negative headroom in `clearing positions`.",
+        );
     }
     show_scheme(context, &scheme.asset).await
 }

@@ -103,7 +103,9 @@ impl Books {
                 if let AgentStep::Reconciled((_, last)) = *step {
                     require(self.awaits_wires || last <= self.windows, "no restore has lost them")?;
                     self.windows = self.windows.max(last);
-                } else if rules.version >= RULES_WITH_RECOVERY && rules.since < ledger.header().height {
+                } else if rules.version >= RULES_WITH_RECOVERY
+                    && rules.since < ledger.header().height
+                {
                     require(!self.awaits_wires, "the bank's totals were not compared")?;
                 }
                 if std::mem::take(&mut self.awaits_wires) {

@@ -103,7 +103,9 @@ impl Chain {
                     .filter(|(old, _)| *old == new)
                     .or(Some((new, next_closing(new, now))));
             }
-            AgentStep::Resume(named) | AgentStep::Reconciled((named, _)) if epoch != Some(named) => {
+            AgentStep::Resume(named) | AgentStep::Reconciled((named, _))
+                if epoch != Some(named) =>
+            {
                 return Err(RegistryConflict.into());
             }
             AgentStep::Resume(_) if needs_totals => require(!books.awaits_wires, StatusConflict)?,

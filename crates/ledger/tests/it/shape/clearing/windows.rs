@@ -241,9 +241,10 @@ fn a_lost_removal_and_the_resume_in_one_block_still_wait_for_the_recall() {
     let mut it = Banks::with_cover(1_000);
     it.world.upgrade_running_chains(9);
     let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(900))) };
-    let items = [AgentStep::Confirm(removal), AgentStep::Reconciled((it.restore(1), 0))].map(|step| {
-        Item::Do(it.world.operation(Action::Clear(Box::new(AgentOrder { asset: GBP, step }))))
-    });
+    let items =
+        [AgentStep::Confirm(removal), AgentStep::Reconciled((it.restore(1), 0))].map(|step| {
+            Item::Do(it.world.operation(Action::Clear(Box::new(AgentOrder { asset: GBP, step }))))
+        });
     assert!(it.world.submit_as(HF, OTHER, &items).iter().all(|it| it.code == Committed));
     assert_eq!(it.world.ledger(HF).paused_payers(), [(GBP, Some(BANK))]);
     assert_eq!((it.standing(BANK), it.try_to_pay()), ((0, 100), Committed));
