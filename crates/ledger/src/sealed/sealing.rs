@@ -53,7 +53,11 @@ impl Core {
         let waiting = std::cell::LazyCell::new(|| -> BTreeSet<_> {
             pending.iter().filter_map(|terms| terms.refund_of).collect()
         });
-        let is_final = &|sum: &RefundedPayment| !waiting.contains(&sum.id);
+        // The sum of a `redeem` would keep its page 400 days longer, so it stays while there is room.
+        let is_crowded = slots.is_some() || refunded.len() > threshold(limits.refunded_max) * 3 / 2;
+        let is_final = &|sum: &RefundedPayment| {
+            !waiting.contains(&sum.id) && (is_crowded || !sum.merchant.class().may_be_negative())
+        };
         let (table, log, limit) = (refunded, sealed.log_mut(LogId::Refunded), limits.refunded_max);
         count + Sealer { table, log, limit, is_final, height }.run(slots)
     }
@@ -61,6 +65,10 @@ impl Core {
 
 /// The smallest threshold.
 const UNSEALED_MIN: usize = 16;
+
+fn threshold(limit: u64) -> usize {
+    usize::try_from(limit / 64).map_or(UNSEALED_MAX, |it| it.clamp(UNSEALED_MIN, UNSEALED_MAX))
+}
 
 impl<E: Record> Sealer<'_, E> {
     fn run(&mut self, slots: Option<SlotRange>) -> usize {
@@ -86,7 +94,7 @@ impl<E: Record> Sealer<'_, E> {
         if unsealed < head.staying {
             self.log.head.change().staying = unsealed;
         }
-        if unsealed <= self.threshold() as u64 + head.staying {
+        if unsealed <= threshold(self.limit) as u64 + head.staying {
             return false;
         }
         let (rows, entries) = self.next_entries((head.cursor, ALL_KEYS.1));
@@ -127,12 +135,7 @@ impl<E: Record> Sealer<'_, E> {
         self.table.len_of(self.log.id.is_long())
     }
 
-    fn threshold(&self) -> usize {
-        usize::try_from(self.limit / 64)
-            .map_or(UNSEALED_MAX, |it| it.clamp(UNSEALED_MIN, UNSEALED_MAX))
-    }
-
     fn page_records(&self) -> usize {
-        (self.threshold() / 16).clamp(2, PAGE_RECORDS_MAX)
+        (threshold(self.limit) / 16).clamp(2, PAGE_RECORDS_MAX)
     }
 }

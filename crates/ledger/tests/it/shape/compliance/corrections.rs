@@ -3,6 +3,7 @@
 use tributary_chain::AccountStatus::{Closed, Frozen};
 use tributary_chain::regulator::Measure::Block;
 use tributary_chain::set_rules::TermLimits;
+use tributary_ledger::sealed::LogId;
 use tributary_types::Link;
 
 use super::*;
@@ -83,6 +84,21 @@ fn a_correction_counts_once_for_400_days_whatever_the_refund_period_is() {
     it.pass_days(2);
     set_period(&mut it, u64::MAX);
     assert_eq!(both(&mut it, 1), [RefundPeriodOver; 2]);
+}
+
+#[test]
+fn corrections_are_sealed_only_when_they_crowd_the_table() {
+    let mut it = Wallets::with_court();
+    it.allow_corrections();
+    let limits = Some(TermLimits { refunded_max: 100, ..TermLimits::default() });
+    let rules = Action::SetRules(SetRules { chain: ONE, version: 9, limits });
+    assert_eq!(it.world.act(ONE, rules), Committed);
+    let all: Vec<_> = (0..40).map(|_| it.withdraw_proved(it.ann, 1)).collect();
+    for (half, has_pages) in all.chunks(20).zip([false, true]) {
+        half.iter().for_each(|one| assert_eq!(it.bounce(one).code, Committed));
+        assert_eq!(it.world.ledger(ONE).sealed_pages(LogId::Refunded).next().is_some(), has_pages);
+    }
+    all.iter().for_each(|one| assert_eq!(it.bounce(one).code, RefundExceedsPayment));
 }
 
 #[test]
