@@ -7,10 +7,14 @@ use tributary_chain::terms::ProvedPayment;
 use tributary_client::OutcomeCode::{
     self, KeyReused, KindMismatch, NotRefundable, RefundPeriodOver,
 };
-use tributary_client::{AskError, Attempts, Payment, PaymentKind, Request};
+use tributary_client::{AskError, Attempts, Payment, PaymentKind, Request, wall_clock};
 use tributary_types::codec::{Encode as _, decode_exact};
 
 use super::{KEYS_KEPT, Result, Step, Withdrawal, WithdrawalError, Withdrawals};
+
+/// A bank order waits for the proof until its `redeem` is this old. The block may be gone for good, and
+/// without the proof a closed account could not take the money back either.
+const PROOF_AWAITED_MS: u64 = 3_600_000;
 
 /// After these refusals a front-end plans and sends its step once more. Either the proof is unusable,
 /// or another gateway has taken the key with the other form.
@@ -49,7 +53,9 @@ impl Withdrawals<'_> {
     /// Call it before the bank may get the order. After a restore, no chain has the proof any more.
     pub(super) async fn keep_proof(self, of: &Withdrawal, is_new_order: bool) -> Result<()> {
         let proof = self.read_proof(of).await?;
-        if proof.is_none() && is_new_order && self.client.has_corrections(of.account).await? {
+        let may_wait = is_new_order
+            && of.payment.is_some_and(|id| wall_clock() < id.time().plus_ms(PROOF_AWAITED_MS));
+        if proof.is_none() && may_wait && self.client.has_corrections(of.account).await? {
             return Err(WithdrawalError::Unconfirmed("its proof is unavailable".to_owned()));
         }
         // A rebooking has a link, and cannot prove another one.
