@@ -150,13 +150,12 @@ fn a_recall_awaits_and_lists_a_chain_only_once_it_has_slots() {
         let bob = world.open("bob", TWO, 1);
         world.add_empty_chain(NEW);
         world.upgrade_running_chains(9);
-        let payout = world.payment(PaymentKind::Payout, shop, bob, 1);
-        world.pay_record(TWO, &payout);
-        world.carry_each(&[(TWO, HF)]);
         if gets_slots {
             world.move_slots(slots(0, 0, NEW));
             assert_eq!(world.pay(NEW, PaymentKind::Payment, ann, shop, 1).code, Committed);
         }
+        let payout = world.payment(PaymentKind::Payout, shop, bob, 1);
+        world.pay_record(TWO, &payout);
         world.run_due_blocks(1_000);
         assert_eq!(world.ledger(TWO).payment(&payout.id).unwrap().code, code);
         let listed = world.ledger(HF).merchant(&shop).unwrap().chains;
