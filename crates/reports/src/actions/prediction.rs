@@ -64,6 +64,9 @@ impl Prediction {
                     let legs: Vec<_> = request.legs().collect();
                     found.refusal =
                         refusal_of_orders(&restrictions(client, payer, &legs, checks).await?);
+                    if found.refusal.is_none() {
+                        found.refusal = refusal_of_clearing(client, &legs, purpose).await?;
+                    }
                 }
             } else if checks.accounts {
                 Box::pin(found.check_policies(client, request, checks)).await?;
@@ -137,11 +140,20 @@ impl Prediction {
         if found.is_some() || is_exchange {
             return Ok(found);
         }
-        match Box::pin(refusal_of_scheme(&hurried(client), &legs)).await {
-            // Released programs know no schemes, and payments go on while the HF chain is down.
-            Err(AskError::Refused(_) | AskError::Unreachable { .. }) => Ok(None),
-            read => Ok(read?.map(|code| (code, None))),
-        }
+        let code = refusal_of_clearing(client, &legs, &request.terms().purpose).await?;
+        Ok(code.map(|code| (code, None)))
+    }
+}
+
+async fn refusal_of_clearing(
+    client: &Client,
+    legs: &[Payment],
+    purpose: &Purpose,
+) -> Result<Option<OutcomeCode>, AskError> {
+    match Box::pin(refusal_of_scheme(&hurried(client), legs, purpose)).await {
+        // Released programs know no schemes, and payments go on while the HF chain is down.
+        Err(AskError::Refused(_) | AskError::Unreachable { .. }) => Ok(None),
+        read => read,
     }
 }
 

@@ -52,12 +52,18 @@ fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
     bravo.says("books", 0, &["CHF bravo 9,000.00 CHF 0.00 CHF -450.00 CHF"]);
     assert!(!charlie.json("books").to_string().contains("bravo"));
 
+    let holding = "holds create ann charlie/shop 1.00 --idempotency-key h";
+    bravo.gets_headroom_for(holding);
+    let hold = bravo.id_of(holding);
     let vault = Vault::new(&cluster);
     let backup = vault.create(&cluster);
     alpha.says("clearing close --output csv", 0, &["bravo,45000,0,0,-45000,1,0,due"]);
     alpha.says("clearing settle 2 bravo --key w1", 0, &[]);
     let cluster = vault.restore_elsewhere(cluster, &backup);
-    let [alpha, bravo, _] = Member::all(&cluster);
+    let [alpha, bravo, charlie] = Member::all(&cluster);
+    let capture = format!("holds capture {hold} --dry-run --cluster {}", charlie.directory);
+    cluster.says_in_time(&capture, &["allowed"], 1, &["no_headroom"]);
+    charlie.says(&format!("holds void {hold}"), 0, &[]);
     for line in ["clearing close", "clearing cover bravo --remove 1.00 --key w2"] {
         alpha.says(line, 1, &["enter the wires since the backup"]);
     }
@@ -70,6 +76,11 @@ fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
     alpha.says("clearing windows 1 --output pacs.009", 1, &["may have been wired already"]);
     alpha.says("clearing resume", 1, &["--last-window"]);
     alpha.says(&resume(2020), 0, &["Members can pay each other"]);
+    check_next_window(&alpha, &bravo);
+}
+
+/// It nets the wire of the lost one.
+fn check_next_window(alpha: &Member<'_>, bravo: &Member<'_>) {
     alpha.says("clearing schedule --every 1s", 0, &["The next window closes"]);
     wait_until("the clock closes a window", LIMIT, || {
         bravo.json("clearing windows")[0]["window"] == 3
