@@ -192,8 +192,9 @@ impl HfChain {
             let sequence = core.channels.outbox(chain).map_or(0, Outbox::sent_sequence);
             Awaited { chain, sequence, epoch: None }
         });
+        let awaited = awaited.collect();
         let recall = &mut core.recalls.change().open[place];
-        recall.awaited = awaited.collect();
+        recall.awaited = awaited;
         recall.claims.push(Claim { chain, amount, until: time.plus_ms(RECALL_MS) });
         true
     }
