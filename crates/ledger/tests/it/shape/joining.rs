@@ -151,7 +151,8 @@ fn a_recall_awaits_and_lists_a_chain_only_once_it_has_slots() {
         world.add_empty_chain(NEW);
         world.upgrade_running_chains(9);
         if gets_slots {
-            world.move_slots(slots(0, 0, NEW));
+            let slot = ann.slot().unwrap().get();
+            world.move_slots(slots(slot, slot, NEW));
             assert_eq!(world.pay(NEW, PaymentKind::Payment, ann, shop, 1).code, Committed);
         }
         let payout = world.payment(PaymentKind::Payout, shop, bob, 1);
