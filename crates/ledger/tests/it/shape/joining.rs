@@ -153,7 +153,8 @@ fn a_recall_awaits_and_lists_a_chain_only_once_it_has_slots() {
         if gets_slots {
             let slot = ann.slot().unwrap().get();
             world.move_slots(slots(slot, slot, NEW));
-            assert_eq!(world.pay(NEW, PaymentKind::Payment, ann, shop, 1).code, Committed);
+            let income = world.payment(PaymentKind::Payment, ann, shop, 1);
+            assert_eq!(world.follow(NEW, &income, &None), (NEW, Committed, false));
         }
         let payout = world.payment(PaymentKind::Payout, shop, bob, 1);
         world.pay_record(TWO, &payout);
