@@ -113,7 +113,8 @@ impl UpArguments {
         let members = u16::try_from(count).ok().filter(|it| *it != 1 && *it <= self.replicas);
         let members = members.ok_or_else(|| {
             WrongUsage(format!(
-                "each institution has a validator, so give from 2 to as many as --replicas, not {count}"
+                "--institutions needs at least 2 names and a validator for each, but it has {count} and --replicas is {}",
+                self.replicas
             ))
         })?;
         let requirements = self.charter.map(|threshold| Requirements::usual(threshold, members));

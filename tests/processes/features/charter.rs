@@ -211,7 +211,7 @@ fn a_consortium_that_cannot_work_is_not_created() {
     let cluster = Cluster::in_directory(scratch());
     for (options, reason) in [
         ("a,b,a", "has a twice"),
-        ("a,b,c,d", "as many as --replicas"),
+        ("a,b,c,d", "it has 4 and --replicas is"),
         ("a,../b", "--institutions"),
         ("a,b,c --charter 4", "from 1 to 3, not 4"),
     ] {

@@ -126,8 +126,8 @@ fn without_headroom(payment: &Payment, amount: impl std::fmt::Display) -> String
     }
     format!(
         "the paying institution has no headroom for {amount} to another institution: it needs more \
-         cover at the settlement agent, or payments from the others. After a restore, the agent \
-         must first resume clearing"
+         cover at the settlement agent, or payments from the others. After a restore, first void \
+         again the holds that were voided since the backup; the agent must also have resumed clearing"
     )
 }
 
@@ -135,6 +135,9 @@ fn without_headroom(payment: &Payment, amount: impl std::fmt::Display) -> String
 fn about_payer(payer: AccountId, code: OutcomeCode) -> String {
     match code.reason().strip_prefix("the payer") {
         Some(rest) if payer.class() == AccountClass::Hf => format!("the merchant{rest}"),
+        None if payer.class() == AccountClass::Hf && code == OutcomeCode::RefundPeriodOver => {
+            format!("{}: send a payout instead", code.reason())
+        }
         _ => code.reason().to_owned(),
     }
 }

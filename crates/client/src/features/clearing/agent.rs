@@ -40,7 +40,11 @@ pub enum WindowError {
     #[error("the totals begin too late to show every wire that may be lost")]
     TotalsTooLate(TimeMs),
     /// The bank's totals are not those of the journal. The text says which is larger.
-    #[error("{0}: compare the bank's statement with `clearing log`, and enter what is missing")]
+    #[error(
+        "{0}: compare the bank's statement with `clearing log`. If a total is higher, enter the missing \
+         wires. If it is lower, check that it includes ordered wires and the agent's own, and that no \
+         wire was entered twice"
+    )]
     TotalsDiffer(String),
 }
 

@@ -62,7 +62,8 @@ const fn of_step(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
             "too many windows would close, or the journal is full: check the last window's number. A lower one only reuses numbers"
         }
         (StatusConflict, _) => {
-            "the cluster was restored: enter the wires since the backup again, and then resume"
+            "the cluster was restored: enter the wires since the backup again, with `--lost` (`is_lost`), \
+             and then resume. New wires out must wait until then"
         }
         (KeyReused, _) => "the key belongs to another wire",
         (InsufficientFunds, _) => "the member has less cover than that",
@@ -70,6 +71,10 @@ const fn of_step(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
             "the member needs this cover for its debts and open holds, or a chain with a share of it is down"
         }
         (LimitReached, _) => "the journal of clearing is full",
+        (RegistryConflict, Confirm(Wire { is_lost: true, .. })) => {
+            "the window has no open transfer of this member. If the restore has lost the window itself, \
+             enter the wire with `tributary clearing carry`"
+        }
         (RegistryConflict, Confirm(_) | Release(_)) => {
             "the window has no open transfer of this member, or its payout is not released"
         }
