@@ -47,7 +47,8 @@ impl Admin<'_> {
     pub async fn apply(self, operation: Operation) -> Result<(), OperationError> {
         let is_leaving = matches!(&operation.action, Action::ChangeCharter(change)
             if matches!(**change, CharterChange::Remove(it) if it.institution == self.client.institution()));
-        let waits = !is_leaving && !is_publication(&operation.action);
+        let stays_on_hf = matches!(operation.action, Action::StateNodes(_));
+        let waits = !is_leaving && !stays_on_hf && !is_publication(&operation.action);
         let outcome = self.commit_operation(operation).await?;
         if waits && outcome.chain == self.client.genesis().hf_chain() {
             self.wait_until_announced().await.map_err(OperationError::NotAnnounced)?;
