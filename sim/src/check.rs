@@ -273,6 +273,7 @@ impl Checks {
         self.report(added.map_err(Violation::at("added legs", header)));
         let exchanges = self.exchanges.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(exchanges.map_err(Violation::at("exchanges", header)));
+        self.note_clearing_rules(header.chain);
         let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
         let authority = self.predicted.authority(header.chain);
         if let Some(terms) = self.terms.get_mut(&header.chain) {

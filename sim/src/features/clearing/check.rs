@@ -43,6 +43,14 @@ pub fn schemes(ledger: &Ledger) -> Vec<Scheme> {
 }
 
 impl Checks {
+    /// Runs before the checkers' ledger executes a block, which may change the rules.
+    pub(crate) fn note_clearing_rules(&mut self, chain: ChainId) {
+        let ledger = self.predicted.ledgers().get(&chain);
+        if let Some((clearing, ledger)) = self.clearing.as_mut().zip(ledger) {
+            clearing.payments.follow_rules(ledger);
+        }
+    }
+
     pub(crate) fn check_clearing(
         &mut self,
         header: &Header,
@@ -115,7 +123,6 @@ impl ClearingChecks {
             }
         }
         self.payments.follow_slots(ledger);
-        self.payments.follow_rules(ledger);
         self.note_messages(ledger, now);
         for scheme in schemes(ledger) {
             let books = self.books.entry(scheme.asset.id).or_default();

@@ -120,9 +120,8 @@ impl Payments {
     }
 
     fn commit(&mut self, ledger: &Ledger, payment: Payment) {
-        let (rules, &Header { chain, height, .. }) = (ledger.rules(), ledger.header());
-        let is_counted = self.counting.contains(&chain)
-            || rules.version >= FIRST_WITH_CLEARING && rules.since < height;
+        let &Header { chain, height, .. } = ledger.header();
+        let is_counted = self.counting.contains(&chain);
         self.paid.push(Paid { payment, chain, height, is_counted });
         let payer = self.nets.entry((payment.asset, payment.debit.institution())).or_default();
         *payer = payer.minus(payment.amount.into());
