@@ -119,7 +119,9 @@ async fn in_address(visit: &Visit) -> Outcome<(Payment, Split)> {
 
 async fn refunded(visit: &Visit, payment: &Payment, split: &Split) -> Outcome<Amount> {
     let kept = visit.client.refunded_if_kept(payment, split.time).await?;
-    kept.ok_or_else(|| Failure::wrong("This payment is too old for a refund."))
+    kept.ok_or_else(|| {
+        Failure::wrong("This payment is too old for a refund. Send a payout instead.")
+    })
 }
 
 /// The order number, which leads to the payment.
