@@ -99,6 +99,13 @@ impl Context {
         self.scenario.start.plus_ms(self.now_us / 1_000)
     }
 
+    /// Whether a chain may have older rules. A chain of the genesis counts before its first block.
+    #[must_use]
+    pub fn has_rules_below(&self, version: u64) -> bool {
+        let mut chains = self.cluster.chains.iter().copied().chain(self.archive.chain_ids());
+        chains.any(|chain| self.archive.version(chain) < version)
+    }
+
     /// Schedules an event after a delay.
     pub fn after(&mut self, delay_us: u64, event: Event) {
         self.schedule.push(self.now_us + delay_us, event);

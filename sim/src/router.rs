@@ -299,9 +299,7 @@ fn goes_alone(order: &Order, context: &Context) -> bool {
         Item::Do(operation) if operation.action.named_chain().is_some() => {
             order.institution != BANK
         }
-        _ if order.is_cancellation() => {
-            context.archive.chain_ids().any(|chain| context.archive.version(chain) < 9)
-        }
+        _ if order.is_cancellation() => context.has_rules_below(9),
         _ => order.awaits_upgrade(&context.archive),
     }
 }

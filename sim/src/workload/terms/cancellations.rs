@@ -64,8 +64,8 @@ impl Workload {
 
     /// Under older rules the copy would pay, and a restore can bring those back.
     fn retry_and_copy_without_alias(&mut self, context: &Context) -> Option<Order> {
-        let is_old = |chain| context.archive.version(chain) < FIRST_WITH_CANCELLATIONS;
-        if context.scenario.backup_at_ms.is_some() || context.archive.chain_ids().any(is_old) {
+        let is_old = context.has_rules_below(FIRST_WITH_CANCELLATIONS);
+        if context.scenario.backup_at_ms.is_some() || is_old {
             return None;
         }
         let (mut payment, mut terms) = self.earlier_with_key(context)?;
