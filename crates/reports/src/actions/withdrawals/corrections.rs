@@ -12,8 +12,8 @@ use tributary_types::codec::{Encode as _, decode_exact};
 
 use super::{KEYS_KEPT, Result, Step, Withdrawal, WithdrawalError, Withdrawals};
 
-/// A bank order waits for the proof until its `redeem` is this old. The block may be gone for good, and
-/// without the proof a closed account could not take the money back either.
+/// A bank order waits for the proof until its `redeem` is this old. The wait must end, because the
+/// block may be permanently lost, and a closed account also needs the proof to cancel.
 const PROOF_AWAITED_MS: u64 = 3_600_000;
 
 /// After these refusals a front-end plans and sends its step once more. Either the proof is unusable,
