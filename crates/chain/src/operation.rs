@@ -278,6 +278,16 @@ impl Action {
         all.iter().cloned().map(Self::from)
     }
 
+    /// Whether the HF chain may tell other chains of it. They learn of a policy only at its release.
+    #[must_use]
+    pub fn may_be_announced(&self) -> bool {
+        match self {
+            Self::ChangeCompliance(change) => !matches!(**change, ComplianceChange::Publish(_)),
+            Self::StateNodes(_) => false,
+            _ => true,
+        }
+    }
+
     /// The user account that it opens.
     #[must_use]
     pub const fn opening(&self) -> Option<&OpenAccount> {

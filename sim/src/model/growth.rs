@@ -142,8 +142,8 @@ impl Chain {
                 self.plan.activate(to);
                 Ok(Some(Note::Limits(*limits)))
             }
-            Told::Order(note @ Note::Paused(assets)) => {
-                expect(here, "the paused assets", &self.clearing.pause.assets, assets)?;
+            Told::Order(note @ Note::Paused(payers)) => {
+                expect(here, "the paused payers", &self.clearing.pause.payers, payers)?;
                 Ok(Some(note.clone()))
             }
             Told::Order(note @ Note::Shares(asset, orders)) => {
@@ -184,7 +184,7 @@ impl Chain {
             Note::Consortium(known) => self.governance.consortium.learn(source, known),
             Note::Scheme(scheme) => self.take_scheme(scheme),
             Note::Shares(asset, orders) => self.take_shares(*asset, orders),
-            Note::Paused(assets) => self.clearing.pause.set(assets),
+            Note::Paused(payers) => self.clearing.pause.set(payers),
             Note::Epochs(epochs) => self.learn_epochs(epochs),
             Note::Positions(report) => self.take_report(source, report.clone()),
             Note::Compliance(update, rules) => self.take_update(update, *rules),

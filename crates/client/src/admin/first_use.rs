@@ -8,7 +8,6 @@
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use tributary_chain::Action;
-use tributary_chain::compliance::ComplianceChange;
 use tributary_ledger::rules_version::RULES_WITH_GREETINGS;
 use tributary_types::ChainId;
 
@@ -104,14 +103,9 @@ impl<'a> Admin<'a> {
     }
 }
 
-/// A published version stays on the HF chain until it is released.
-pub(super) fn is_publication(action: &Action) -> bool {
-    matches!(action, Action::ChangeCompliance(it) if matches!(**it, ComplianceChange::Publish(_)))
-}
-
 fn may_be_first_notice(action: &Action) -> bool {
     match action {
-        Action::ChangeCompliance(_) => !is_publication(action),
+        Action::ChangeCompliance(_) => action.may_be_announced(),
         Action::ChangeClearing(_) => true,
         // Any member can enact an adoption, but only after the operator's ballot.
         Action::Vote(ballot) => {

@@ -15,7 +15,6 @@ use tributary_types::{
 use tributary_wire::router::{Outcome, REQUEST_OPERATIONS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
-use super::first_use::is_publication;
 use crate::pay::reasons::reason;
 use crate::{Admin, ItemResult, NotFinal, OperationError, new_payment_id};
 
@@ -47,8 +46,7 @@ impl Admin<'_> {
     pub async fn apply(self, operation: Operation) -> Result<(), OperationError> {
         let is_leaving = matches!(&operation.action, Action::ChangeCharter(change)
             if matches!(**change, CharterChange::Remove(it) if it.institution == self.client.institution()));
-        let stays_on_hf = matches!(operation.action, Action::StateNodes(_));
-        let waits = !is_leaving && !stays_on_hf && !is_publication(&operation.action);
+        let waits = !is_leaving && operation.action.may_be_announced();
         let outcome = self.commit_operation(operation).await?;
         if waits && outcome.chain == self.client.genesis().hf_chain() {
             self.wait_until_announced().await.map_err(OperationError::NotAnnounced)?;

@@ -7,7 +7,6 @@ use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_ledger::rules_version::RULES_WITH_CORRECTIONS;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, PaymentId, PaymentKind};
-use tributary_wire::query::{AnswerValue, Query};
 
 use crate::connect::client::Client;
 use crate::errors::AskError;
@@ -55,10 +54,7 @@ impl Client {
     /// Whether the rules of the account's chain have corrections.
     #[doc(hidden)]
     pub async fn has_corrections(&self, account: AccountId) -> Result<bool, AskError> {
-        let rules = self.read_as(self.chain_of(account), Query::Rules, "rules", |it| match it {
-            AnswerValue::Rules(rules) => Some(rules),
-            _ => None,
-        });
-        Ok(rules.await?.value.version >= RULES_WITH_CORRECTIONS)
+        let rules = self.admin().rules_of(self.chain_of(account)).await?;
+        Ok(rules.value.version >= RULES_WITH_CORRECTIONS)
     }
 }

@@ -56,7 +56,7 @@ impl Core {
         // The sum of a `redeem` would keep its page 400 days longer, so it stays while there is room.
         let is_crowded = slots.is_some() || refunded.len() > threshold(limits.refunded_max) * 3 / 2;
         let is_final = &|sum: &RefundedPayment| {
-            !waiting.contains(&sum.id) && (is_crowded || !sum.merchant.class().may_be_negative())
+            !waiting.contains(&sum.id) && (is_crowded || !sum.is_of_corrections())
         };
         let (table, log, limit) = (refunded, sealed.log_mut(LogId::Refunded), limits.refunded_max);
         count + Sealer { table, log, limit, is_final, height }.run(slots)

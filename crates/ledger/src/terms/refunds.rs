@@ -59,6 +59,13 @@ canonical!(RefundedPayment {
     paid: TimeMs,
 });
 
+impl RefundedPayment {
+    /// Whether it counts the returns or rebookings of a `redeem`.
+    pub(crate) fn is_of_corrections(&self) -> bool {
+        self.merchant.class().may_be_negative()
+    }
+}
+
 /// The account id under which a chain keeps the refunded sum of a payment: that of its payer.
 ///
 /// For a transfer it is an id with the payee's slot and institution, and a serial that is a hash of both
@@ -196,10 +203,11 @@ impl Core {
         }
         let search = self.search_refunded(payer, id, self.expired_through(LogId::Refunded, time));
         let known = self.terms.sealed.finish(&search);
+        let sum = RefundedPayment { id, payer, merchant, refunded: Amount::ZERO, paid };
         // An institution can open an account with the id that a return's sum has, and pay from it.
         // It can also pay under the id of a rebooking's sum, which would then be forgotten too early.
-        let sort = |payee: AccountId| (payee.is_user(), payee.class().may_be_negative());
-        if known.is_some_and(|it| sort(it.merchant) != sort(merchant)) {
+        let sort = |it: RefundedPayment| (it.merchant.is_user(), it.is_of_corrections());
+        if known.is_some_and(|it| sort(it) != sort(sum)) {
             return Err(OutcomeCode::NotRefundable.into());
         }
         let before = known.map(|entry| entry.refunded).unwrap_or_default();
@@ -216,7 +224,7 @@ impl Core {
             return Err(OutcomeCode::LimitReached.into());
         }
         let refunded = Amount::new(before.get() + refund.amount.get());
-        Ok(RefundedPayment { id, payer, merchant, refunded, paid })
+        Ok(RefundedPayment { refunded, ..sum })
     }
 
     pub(crate) fn keep_refunded(&mut self, sum: RefundedPayment) {

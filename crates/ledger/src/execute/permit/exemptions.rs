@@ -46,7 +46,7 @@ impl<'a> Permit<'a> {
         let (rows, amount) = (leg_rows[leg_rows.len() - 1], sum_of(legs.all));
         core.accounts.row(rows.0.number()).debits_after(amount)?;
         if core.is_hold_paused(context.payment) {
-            core.check_pause(context.payment)?;
+            return Err(core.refuse_paused(context.payment));
         }
         core.release_hold(hold, amount);
         core.compliance.exclude_from_limits(hold.payer, amount);

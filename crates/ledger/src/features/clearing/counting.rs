@@ -256,12 +256,14 @@ impl Core {
     }
 
     #[inline(always)]
-    pub(crate) fn check_pause(&mut self, payment: &Payment) -> Result<(), Refusal> {
-        if self.tallies.is_paused(payment) {
-            self.postpone(payment);
-            return Err(OutcomeCode::NoHeadroom.into());
-        }
-        Ok(())
+    fn check_pause(&mut self, payment: &Payment) -> Result<(), Refusal> {
+        if self.tallies.is_paused(payment) { Err(self.refuse_paused(payment)) } else { Ok(()) }
+    }
+
+    #[cold]
+    pub(crate) fn refuse_paused(&mut self, payment: &Payment) -> Refusal {
+        self.postpone(payment);
+        OutcomeCode::NoHeadroom.into()
     }
 
     fn check_share(

@@ -59,16 +59,24 @@ impl Ledger {
 impl Tallies {
     #[inline(always)]
     pub(super) fn is_paused(&self, payment: &Payment) -> bool {
+        self.has_pause() && self.is_in_pause((payment.asset, Some(payment.debit.institution())))
+    }
+
+    #[inline(always)]
+    fn has_pause(&self) -> bool {
         let pause = self.pause.get();
-        (pause.awaits_list || !pause.payers.is_empty())
-            && self.is_in_pause((payment.asset, Some(payment.debit.institution())))
+        pause.awaits_list || !pause.payers.is_empty()
     }
 
     #[cold]
     fn is_in_pause(&self, (asset, member): Payer) -> bool {
         let Pause { awaits_list, payers, .. } = self.pause.get();
         (*awaits_list || payers.contains(&(asset, None)) || payers.contains(&(asset, member)))
-            && self.scheme(asset).is_some_and(|it| it.is_enforced && it.backing.agent().is_some())
+            && self.can_pause(asset)
+    }
+
+    fn can_pause(&self, asset: AssetId) -> bool {
+        self.scheme(asset).is_some_and(|it| it.is_enforced && it.backing.agent().is_some())
     }
 }
 
@@ -106,12 +114,12 @@ impl ClearingHouse {
     }
 
     fn payers_to_pause(&self, core: &Core) -> Vec<Payer> {
-        let (before, mut payers) = (core.tallies.pause.get(), Vec::new());
+        let mut payers = Vec::new();
         for scheme in self.schemes.rows() {
             let asset = scheme.asset.id;
-            if scheme.is_enforced && scheme.backing.agent().is_some() && core.awaits_wires(scheme) {
+            if core.tallies.can_pause(asset) && core.awaits_wires(scheme) {
                 payers.push((asset, None));
-            } else if before.awaits_list || !before.payers.is_empty() {
+            } else if core.tallies.has_pause() {
                 let short: Vec<_> = (self.accounts.range(of_asset(asset)))
                     .map(|(_, account)| (asset, account.holder))
                     .filter(|it| core.own_share(asset, it.1) < 0 && core.tallies.is_in_pause(*it))

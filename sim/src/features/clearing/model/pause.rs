@@ -14,17 +14,17 @@ use crate::model::rules::Version;
 pub(crate) struct Pause {
     /// All assets are paused until the first list of the epoch.
     awaits_list: bool,
-    /// Each with one paused member, or `None` for all.
-    pub assets: Vec<(AssetId, Party)>,
+    /// Each is an asset with one paused member, or `None` for all.
+    pub payers: Vec<(AssetId, Party)>,
 }
 
 impl Pause {
     pub(super) fn has(&self, asset: AssetId, member: Party) -> bool {
-        self.awaits_list || [None, member].iter().any(|it| self.assets.contains(&(asset, *it)))
+        self.awaits_list || [None, member].iter().any(|it| self.payers.contains(&(asset, *it)))
     }
 
-    pub fn set(&mut self, assets: &[(AssetId, Party)]) {
-        *self = Self { awaits_list: false, assets: assets.to_vec() };
+    pub fn set(&mut self, payers: &[(AssetId, Party)]) {
+        *self = Self { awaits_list: false, payers: payers.to_vec() };
     }
 }
 
