@@ -194,8 +194,9 @@ impl Relay {
                 // As the real relay does: this replica of the source may have left its chain.
                 let ChannelRelay { from, turn, .. } = *channel_relay;
                 channel_relay.turn = context.cluster.placed_after(from, turn);
-                channel_relay.cursor = None;
-                channel_relay.carried = None;
+                let is_poll_declined = channel_relay.carried.take().is_none()
+                    && matches!(answer, Answer::Error(NodeError::Unavailable(_)));
+                channel_relay.cursor = channel_relay.cursor.filter(|_| is_poll_declined);
                 self.pause(channel, 20_000, context);
             }
         }

@@ -7,6 +7,7 @@ use tributary_replica::PeerMessage;
 use tributary_replica::effect::PeerError;
 use tributary_types::codec::decode_exact;
 use tributary_types::{BlockHeight, ChainId};
+use tributary_wire::node::NodeError;
 use tributary_wire::witness::Committee;
 
 use crate::context::Context;
@@ -112,9 +113,7 @@ impl HostedReplica {
             }
             Ask::Outgoing { peer, after, acknowledged } => {
                 self.open_outgoing_call(from, call, peer, after, acknowledged);
-                for (to, call, answer) in self.answer_outgoing_calls() {
-                    context.answer(place, to, call, answer);
-                }
+                self.answer_poll(from, call, context);
             }
             Ask::Routes => {
                 let proof = self.routes();
@@ -129,6 +128,23 @@ impl HostedReplica {
                 let request = self.open(caller(Purpose::Cursor { peer, acknowledged }));
                 self.replica.handle_read(request);
             }
+        }
+    }
+
+    /// A validator that has left lets no relay wait. During the faults it does, as one that has not
+    /// learned of its removal.
+    fn answer_poll(&mut self, from: Place, call: u64, context: &mut Context) {
+        let mut answers = self.answer_outgoing_calls();
+        if context.healing
+            && context.scenario.passes_third_release()
+            && self.replica.ledger().validators().has_left(self.validator)
+            && answers.iter().all(|it| it.1 != call)
+        {
+            let error = NodeError::Unavailable("this validator has left".to_owned());
+            answers.push((from, call, Answer::Error(error)));
+        }
+        for (to, call, answer) in answers {
+            context.answer(Place::Node(self.node), to, call, answer);
         }
     }
 

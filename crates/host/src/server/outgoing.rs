@@ -97,6 +97,11 @@ async fn wait_for_news(
                 return Ok(found);
             }
         }
+        // It gets no more blocks, so a wait here would only delay the channels.
+        if chain.published.get().is_some_and(|it| it.has_left) {
+            let reason = "a validator that has left does not answer polls";
+            return Err(NodeError::Unavailable(reason.to_owned()));
+        }
         match timeout_at(deadline, certified.changed()).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return Err(NodeError::Unavailable("the node is stopping".to_owned())),

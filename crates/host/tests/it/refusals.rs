@@ -4,6 +4,8 @@ use std::net::UdpSocket;
 
 use bytes::Bytes;
 use tributary_chain::batch::BATCH_PAYMENTS_MAX;
+use tributary_chain::operation::{Action, Operation};
+use tributary_chain::succession::{ChangeValidators, ValidatorChange, ValidatorOrder};
 use tributary_transport::Role;
 use tributary_types::{AccountClass, AccountId, InstitutionId, Slot};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
@@ -12,7 +14,7 @@ use tributary_wire::query::Query;
 use tributary_wire::{Canonical, RefusalCause};
 
 use crate::cluster::{BANK, CHAIN, Cluster, HF_CHAIN, eventually};
-use crate::payments::{customer, open_and_issue};
+use crate::payments::{batch, customer, fresh_id, open_and_issue};
 
 fn serves(cluster: &Cluster) -> bool {
     let next = open_and_issue(&cluster.genesis, 90..91);
@@ -176,6 +178,29 @@ fn a_poll_ends_the_one_that_it_replaces() {
     let first: NodeReply = tributary_wire::decode(&first.unwrap()).unwrap();
     assert_eq!(first, NodeReply::OutgoingToPeers(vec![]));
     assert!(start.elapsed().as_millis() < u128::from(wait_ms));
+}
+
+#[test]
+fn a_validator_that_has_left_lets_no_relay_wait() {
+    let cluster = Cluster::running(2);
+    let read = NodeRequest::Query { chain: CHAIN, query: Query::Validators };
+    let routers = [cluster.router(0), cluster.router(1)];
+    // A follower may never learn of its removal.
+    let leader = eventually("a validator leads", || {
+        routers.iter().position(|it| matches!(it.ask(&read), Ok(NodeReply::Answer(_))))
+    });
+    let remove = u16::try_from(leader).ok();
+    let order = ValidatorOrder::Change(ValidatorChange { add: None, remove });
+    let action = Action::ChangeValidators(ChangeValidators { chain: CHAIN, order });
+    let removal = batch(&cluster.genesis, vec![Operation { id: fresh_id(), action }], vec![]);
+    assert!(cluster.submit(&removal).receipts[0].code.is_committed());
+    let poll =
+        NodeRequest::OutgoingToPeers { chain: CHAIN, known: vec![], wait_ms: 50, replaces: false };
+    let [left, member] = [leader, 1 - leader].map(|node| cluster.peer(Role::Relay, node));
+    eventually("the poll is declined", || {
+        matches!(left.ask(&poll), Ok(NodeReply::Error(NodeError::Unavailable(_)))).then_some(())
+    });
+    assert_eq!(member.ask(&poll), Ok(NodeReply::OutgoingToPeers(vec![])));
 }
 
 #[test]
