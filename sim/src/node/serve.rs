@@ -131,13 +131,10 @@ impl HostedReplica {
         }
     }
 
-    /// A validator that has left lets no relay wait. During the faults it does, as one that has not
-    /// learned of its removal.
+    /// A validator that has left lets no relay wait.
     fn answer_poll(&mut self, from: Place, call: u64, context: &mut Context) {
         let mut answers = self.answer_outgoing_calls();
-        if context.healing
-            && context.scenario.passes_third_release()
-            && self.replica.ledger().validators().has_left(self.validator)
+        if self.replica.ledger().validators().has_left(self.validator)
             && answers.iter().all(|it| it.1 != call)
         {
             let error = NodeError::Unavailable("this validator has left".to_owned());
