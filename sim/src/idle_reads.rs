@@ -45,7 +45,11 @@ impl Node {
                     let request = hosted.open(Caller { place, call, purpose });
                     hosted.replica.handle_read_to_prove(request);
                 } else {
-                    let after = hosted.replica.ledger().header().time.plus_ms(ahead_ms);
+                    let mut after = hosted.replica.ledger().header().time.plus_ms(ahead_ms);
+                    // A lying proposer can keep block time ahead, so that no honest clock passes it.
+                    if context.healing && context.plans.contains_key(&chain) {
+                        after = after.min(context.true_time());
+                    }
                     let (call, purpose) = (context.next_call(), Purpose::Later { after });
                     let request = hosted.open(Caller { place, call, purpose });
                     hosted.replica.handle_read_after(request, after);
