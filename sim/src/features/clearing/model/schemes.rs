@@ -143,7 +143,17 @@ impl Chain {
         }) {
             return self.tally(Err((StatusConflict, "clearing: not enforced, positions unknown")));
         }
-        if self.parties_of(asset.id).into_iter().any(|it| self.headroom(asset.id, it) < 0) {
+        // The debt of a member's first payments may count only once they are reported.
+        let counts = |party| {
+            let books = self.clearing.books.get(&asset.id);
+            books.is_some_and(|it| it.reported(party).any(|it| *it.1 != Figures::default()))
+                || self.block.is_chosen(InsufficientFunds)
+        };
+        if self
+            .parties_of(asset.id)
+            .into_iter()
+            .any(|it| self.headroom(asset.id, it) < 0 && counts(it))
+        {
             return self
                 .tally(Err((InsufficientFunds, "clearing: not enforced, too little cover")));
         }
