@@ -297,6 +297,24 @@ fn an_older_asset_is_enforced_once_its_cover_meets_the_opening_and_all_holds() {
 }
 
 #[test]
+fn a_first_debt_in_the_block_that_enforces_keeps_the_asset_uncovered() {
+    let mut it = Banks::under_rules(8);
+    let shop = it.world.open_merchant("shop", float(0, 0));
+    assert_eq!([it.pay(ONE, it.ann, shop, 90), it.name_agent()], [Committed; 2]);
+    it.world.settle();
+    let enforce = Action::ChangeClearing(Box::new(ClearingChange::Enforce(asset(GBP, "GBP"))));
+    let items =
+        [Item::Pay((&it.payment(shop, it.cafe, 50)).into()), Item::Do(it.world.operation(enforce))];
+    let batches = items.map(|item| it.world.batch(HF, BANK, &[item])).to_vec();
+    let receipts = it.world.block(HF, batches, Vec::new()).outcomes.receipts;
+    assert_eq!([receipts[0].code, receipts[1].code], [Committed; 2]);
+    assert_eq!((it.standing(BANK), it.scheme(GBP).covered_since), ((-50, -50), None));
+    assert_eq!(it.pay(HF, shop, it.cafe, 1), NoHeadroom);
+    assert_eq!(it.confirm("a", BANK, AddCover(amount(50))), Committed);
+    assert!(it.standing(BANK) == (-50, 0) && it.scheme(GBP).covered_since.is_some());
+}
+
+#[test]
 fn only_the_issuer_issues_and_redeems_and_never_beyond_the_supply() {
     let (mut it, tea) = (Banks::under_rules(8), asset(AssetId::new(3), "X-TEA"));
     let backing = |supply| (tea.clone(), Backing::Issuer((BANK, amount(supply))));
