@@ -76,7 +76,11 @@ impl Checks {
 
     /// All nodes are restored from a backup.
     pub fn restored(&mut self, restore: &Restore) {
-        (self.signatures, self.suspects) = Default::default();
+        // A chain that was given up is in no backup, and runs on.
+        for cut in &restore.cuts {
+            self.signatures.forget(cut.chain);
+            self.suspects.retain(|(chain, _), _| *chain != cut.chain);
+        }
         self.clearing.iter_mut().for_each(|it| it.restored());
         let restored = self.predicted.restored(restore);
         self.check("epochs", restored);

@@ -141,6 +141,11 @@ impl Checks {
 }
 
 impl Signatures {
+    pub(super) fn forget(&mut self, restored: ChainId) {
+        self.signed.retain(|(chain, _), _| *chain != restored);
+        self.forgotten.retain(|(chain, _), _| *chain != restored);
+    }
+
     fn add(
         &mut self,
         chain: ChainId,
