@@ -166,7 +166,7 @@ impl Chain {
             return Err(Refused { code: OutcomeCode::RefundedTotalDiffers, detail: sum });
         }
         if sum + refund.amount.get() > payment.amount.get() {
-            let detail = payment.amount.get() - sum;
+            let detail = payment.amount.get().saturating_sub(sum);
             return Err(Refused { code: OutcomeCode::RefundExceedsPayment, detail });
         }
         let sponsors = self.terms.stored_sums().map(|it| it.merchant.institution());
