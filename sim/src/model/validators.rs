@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 
 use tributary_chain::ValidatorSet;
 use tributary_chain::succession::{Succession, ValidatorChange, ValidatorOrder, ValidatorStep};
-use tributary_types::{ChainId, Hash, OutcomeCode, PublicKey};
+use tributary_types::{ChainId, Encode as _, Hash, OutcomeCode, PublicKey};
 
 use super::chain::{Chain, Refused};
 use super::channel::is_signed_by_quorum;
 use super::engine::Engine;
+
+const SUCCESSIONS_BYTES_MAX: usize = 64 << 10;
+/// The room that a change needs for each validator.
+const CHANGE_BYTES: usize = 256;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Validators {
@@ -16,6 +20,7 @@ pub(crate) struct Validators {
     pub(crate) members: BTreeMap<u16, PublicKey>,
     /// Every set that the chain has had, the present one last.
     pub(crate) sets: Vec<ValidatorSet>,
+    successions: Vec<Succession>,
     next_number: u16,
     /// Counts orders and steps.
     revision: u64,
@@ -28,8 +33,9 @@ impl Validators {
     pub(crate) fn new(first: ValidatorSet, engine: Engine) -> Self {
         let members: BTreeMap<_, _> = (0..).zip(first.keys().iter().copied()).collect();
         let next_number = members.keys().last().map_or(0, |last| last + 1);
-        let (revision, change, is_decided) = Default::default();
-        Self { members, sets: vec![first], next_number, revision, change, is_decided, engine }
+        let (successions, revision, change, is_decided) = Default::default();
+        let sets = vec![first];
+        Self { members, sets, successions, next_number, revision, change, is_decided, engine }
     }
 
     pub(super) fn order(&mut self, order: ValidatorOrder) -> Result<(), Refused> {
@@ -89,7 +95,12 @@ impl Validators {
             || self.engine == Engine::Ordered
             || add.is_some_and(|new| new.number != self.next_number || has_key(new.key))
             || remove.is_some_and(|number| is_last || !self.members.contains_key(&number));
-        if conflicts { Err(OutcomeCode::RegistryConflict) } else { Ok(()) }
+        if conflicts {
+            return Err(OutcomeCode::RegistryConflict);
+        }
+        let needed = CHANGE_BYTES * (self.members.len() + usize::from(add.is_some()));
+        let fits = self.successions.to_bytes().len() + needed <= SUCCESSIONS_BYTES_MAX;
+        if fits { Ok(()) } else { Err(OutcomeCode::LimitReached) }
     }
 }
 
@@ -116,6 +127,7 @@ impl Chain {
                 own.members = next;
                 own.engine.follow_members(&own.members);
                 own.sets.push(succession.next.clone());
+                own.successions.push(Succession::clone(succession));
             }
             _ => return,
         }
