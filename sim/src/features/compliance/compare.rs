@@ -46,10 +46,18 @@ impl Chain {
             let found = read(ComplianceQuery::Account(id));
             expect(here, format_args!("the standing of {id}"), &expected, &found)?;
         }
-        let ComplianceAnswer::Orders(page) = read(ComplianceQuery::Orders { from: None }) else {
-            return Err(self.differs("the orders", "a page", "another answer"));
-        };
-        let found = page.orders.into_iter().map(|it| {
+        let (mut found, mut from) = (Vec::new(), None);
+        loop {
+            let ComplianceAnswer::Orders(page) = read(ComplianceQuery::Orders { from }) else {
+                return Err(self.differs("the orders", "a page", "another answer"));
+            };
+            found.extend(page.orders);
+            from = page.next;
+            if from.is_none() {
+                break;
+            }
+        }
+        let found = found.into_iter().map(|it: ExecutedOrder| {
             let ExecutedOrder { order, chain, operation, time, is_lifted } = it;
             Executed { order, chain, operation, time, is_lifted }
         });
