@@ -5,6 +5,7 @@ use std::net::UdpSocket;
 use bytes::Bytes;
 use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_chain::operation::{Action, Operation};
+use tributary_chain::set_rules::SetRules;
 use tributary_chain::succession::{ChangeValidators, ValidatorChange, ValidatorOrder};
 use tributary_transport::Role;
 use tributary_types::{AccountClass, AccountId, InstitutionId, Slot};
@@ -192,8 +193,10 @@ fn a_validator_that_has_left_lets_no_relay_wait() {
     let remove = u16::try_from(leader).ok();
     let order = ValidatorOrder::Change(ValidatorChange { add: None, remove });
     let action = Action::ChangeValidators(ChangeValidators { chain: CHAIN, order });
-    let removal = batch(&cluster.genesis, vec![Operation { id: fresh_id(), action }], vec![]);
-    assert!(cluster.submit(&removal).receipts[0].code.is_committed());
+    for action in [Action::SetRules(SetRules { chain: CHAIN, version: 8, limits: None }), action] {
+        let order = batch(&cluster.genesis, vec![Operation { id: fresh_id(), action }], vec![]);
+        assert!(cluster.submit(&order).receipts[0].code.is_committed());
+    }
     let poll =
         NodeRequest::OutgoingToPeers { chain: CHAIN, known: vec![], wait_ms: 50, replaces: false };
     let [left, member] = [leader, 1 - leader].map(|node| cluster.peer(Role::Relay, node));
