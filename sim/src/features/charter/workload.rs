@@ -7,6 +7,7 @@ mod adoption;
 mod dishonest;
 mod drafts;
 mod membership;
+mod room;
 
 use std::collections::BTreeMap;
 
@@ -123,6 +124,7 @@ impl Workload {
             self.change_membership(context);
             self.misuse_ballot(context);
         }
+        self.make_room(context);
         let mut drafts = std::mem::take(&mut self.members.drafts);
         drafts.retain_mut(|it| {
             it.is_healing == context.healing && self.advance(it, context).is_some()
