@@ -81,6 +81,10 @@ impl Replica {
         let (notice, report) = match *message {
             PeerMessage::Clock(notice) => (notice, Report::Raft),
             PeerMessage::BftClock((notice, it)) => (notice, Report::Bft { members: it.into() }),
+            PeerMessage::Raft(_) if self.takes_raft_as_notice(from) => {
+                self.witnesses.reports.insert(from, (Report::Raft, self.now_ms()));
+                return;
+            }
             _ => return,
         };
         // An empty peer knows only the genesis. As a member it is one of the f faults, but not if it joins.
@@ -88,6 +92,15 @@ impl Replica {
         if has_state || self.ledger.validators().is_member(from) {
             self.witnesses.reports.insert(from, (report, self.now_ms()));
         }
+    }
+
+    /// A member that has missed this one's joining sends it no notices, but a quorum may need both.
+    fn takes_raft_as_notice(&self, from: u16) -> bool {
+        let validators = self.ledger.validators();
+        !self.recovering_lost_disk
+            && validators.is_member(self.config.validator)
+            && validators.is_member(from)
+            && !matches!(self.witnesses.reports.get(&from), Some((Report::Bft { .. }, _)))
     }
 
     /// Whether a message needs no witnesses, or has them.

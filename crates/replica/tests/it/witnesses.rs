@@ -192,6 +192,23 @@ fn two_of_three_go_on_under_raft_whatever_the_topology_says() {
 }
 
 #[test]
+fn three_of_four_elect_a_leader_although_one_has_never_heard_of_another() {
+    let mut cluster = under_raft(3);
+    cluster.upgrade_for_bft();
+    cluster.crash(0);
+    cluster.grow_to(4);
+    cluster.commit(1);
+    cluster.check_members_have(&[0, 1]);
+    cluster.uses_bft = true;
+    (1..4).for_each(|validator| cluster.crash(validator));
+    [0, 1, 3].into_iter().for_each(|validator| cluster.restart(validator));
+    assert!(cluster.await_leader().is_some());
+    cluster.restart(2);
+    cluster.commit(2);
+    cluster.check_members_have(&[0, 1, 2]);
+}
+
+#[test]
 fn former_validators_in_the_topology_stop_no_empty_replica_of_a_cluster_without_bft() {
     for (count, has_new_rules) in [(1, false), (3, false), (3, true)] {
         let mut cluster = upgraded(count, 1, config);
