@@ -296,6 +296,13 @@ fn split(
 /// Whether the chain refuses a whole batch with this order. The order is sent anyway, but alone.
 fn goes_alone(order: &Order, context: &Context) -> bool {
     match &order.item {
+        Item::Do(operation)
+            if operation.action.rules_to_decode() >= 9
+                && context.scenario.passes_third_release()
+                && context.has_rules_below(9) =>
+        {
+            true
+        }
         Item::Do(operation) if operation.action.named_chain().is_some() => {
             order.institution != BANK
         }
