@@ -2,7 +2,7 @@
 //!
 //! The model uses the charter's types as plain data.
 
-mod ballots;
+pub(super) mod ballots;
 mod changes;
 mod membership;
 mod quorum;

@@ -19,7 +19,7 @@ const RESOLUTION_BYTES_MAX: usize = 128 << 10;
 /// A member's room for proposals, and its room if the new one is about its own keys.
 const ROOM_BYTES: [usize; 2] = [256 << 10, 384 << 10];
 /// The room that a proposal takes beside its resolution.
-const VOTES_BYTES: usize = 1_536;
+pub(crate) const VOTES_BYTES: usize = 1_536;
 
 impl Chain {
     pub(crate) fn vote(&mut self, by: InstitutionId, ballot: &Ballot) -> Result<(), Refused> {

@@ -10,10 +10,9 @@ use tributary_types::{Encode as _, InstitutionId, TimeMs};
 
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
+use crate::features::charter::model::ballots::VOTES_BYTES;
 use crate::workload::Workload;
 
-/// What a chain counts for a proposal beside its resolution.
-const PROPOSAL_BYTES: usize = 1_536;
 /// The rest is for the amendment, for healing and for the checks after the run.
 const CROWDED_BYTES: usize = PROPOSALS_BYTES_MAX * 2 / 3;
 
@@ -39,5 +38,5 @@ fn used_bytes(ledger: &Ledger, member: InstitutionId, version: u64) -> usize {
     let own = (member, version, ledger.epochs().present());
     let all = ledger.proposals(TimeMs::new(0)).map(|(it, _)| it);
     let kept = all.filter(|it| (it.proposer, it.resolution.charter, it.resolution.epoch) == own);
-    kept.map(|it| PROPOSAL_BYTES + it.resolution.to_bytes().len()).sum()
+    kept.map(|it| VOTES_BYTES + it.resolution.to_bytes().len()).sum()
 }
