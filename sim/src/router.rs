@@ -17,6 +17,7 @@ use tributary_decisions::router::redirects::{Next, Redirects};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
 use tributary_decisions::router::split_request::SplitRequest;
 use tributary_decisions::router::validation::{check_operations, check_payments, check_terms};
+use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_routing::RouteTable;
 use tributary_types::{ChainId, InstitutionId};
 use tributary_wire::router::RouterError;
@@ -297,9 +298,9 @@ fn split(
 fn goes_alone(order: &Order, context: &Context) -> bool {
     match &order.item {
         Item::Do(operation)
-            if operation.action.rules_to_decode() >= 9
+            if operation.action.rules_to_decode() >= RULES_OF_THIRD_RELEASE
                 && context.scenario.passes_third_release()
-                && context.has_rules_below(9) =>
+                && context.has_rules_below(operation.action.rules_to_decode()) =>
         {
             true
         }
@@ -313,4 +314,27 @@ fn goes_alone(order: &Order, context: &Context) -> bool {
 
 fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_chain::set_rules::SetRules;
+    use tributary_chain::{Action, Operation};
+    use tributary_types::PaymentId;
+
+    use super::*;
+    use crate::scenario::{Overrides, Scenario};
+
+    #[test]
+    fn an_upgrade_that_an_old_validator_may_refuse_goes_alone() {
+        let given = Overrides { first_rules: Some(7), last_rules: Some(9), ..Overrides::default() };
+        let context = Context::new(Scenario::draw(1, &given), false).unwrap();
+        let (chain, id) = (context.cluster.hf, PaymentId::new(context.true_time(), [1; 10]));
+        let alone = [7, 8, 9].map(|version| {
+            let action = Action::SetRules(SetRules { chain, version, limits: None });
+            let item = Item::Do(Operation { id, action });
+            goes_alone(&Order { item, terms: None, chain, institution: BANK }, &context)
+        });
+        assert_eq!(alone, [false, true, true]);
+    }
 }
