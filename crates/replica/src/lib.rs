@@ -67,6 +67,7 @@ mod pending;
 mod reads;
 mod recovery;
 mod sealed;
+mod sealed_check;
 mod snapshot;
 mod status;
 mod stream;

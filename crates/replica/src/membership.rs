@@ -6,7 +6,7 @@
 //!
 //! - *Decide* needs notices of a quorum of the next set, and of the joining validator. So no set
 //!   comes into force that cannot commit and sign. Before a removal, that quorum must have all old
-//!   blocks too, and a leader that leaves hands over first.
+//!   blocks and [sealed pages](crate::sealed_check) too, and a leader that leaves hands over first.
 //! - *Switch* needs signatures of a quorum of the present set. Validators sign only what is decided,
 //!   so an aborted set never gets a succession.
 //!
@@ -117,7 +117,7 @@ impl Replica {
         let hash = Succession::signing_hash(&self.cluster, self.config.chain, &next);
         let notice = ChangeNotice {
             revision: validators.revision,
-            lacks_blocks: self.membership.lacks_blocks,
+            lacks_blocks: self.awaits_sealed_check() || self.membership.lacks_blocks,
             signature: signs.then(|| self.sign_succession(hash)).flatten(),
         };
         self.membership.notices.insert(self.config.validator, (notice, self.now_ms()));

@@ -187,7 +187,7 @@ canonical!(ClockNotice { wall: TimeMs, certified_through: BlockHeight });
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChangeNotice {
     pub revision: u64,
-    /// Whether its archive lacks old blocks.
+    /// Whether its archive lacks old blocks, or it is still checking its sealed pages.
     pub lacks_blocks: bool,
     /// A member's signature over the next set, once that is decided.
     pub signature: Option<Signature>,

@@ -23,6 +23,7 @@ use tributary_types::{BlockHeight, TimeMs};
 
 use crate::effect::{Effect, Fatality};
 use crate::replica::Replica;
+use crate::sealed_check::SealedCheck;
 
 /// Most pages of one [`SealedJob::Load`] that the ledger has to index. It takes no input meanwhile.
 const LOADED_PAGES_MAX: usize = 16;
@@ -46,6 +47,9 @@ pub enum SealedJob {
     Load { number: u64, pages: Vec<SealedInfo> },
     /// Everything else may be deleted. There is no answer.
     Prune(Vec<Retained>),
+    /// Make sure that these pages have their hashes. Answer with [`Replica::handle_sealed_loaded`],
+    /// without pages.
+    Check { number: u64, pages: Vec<SealedInfo> },
 }
 
 /// What the host must keep of one log.
@@ -94,6 +98,7 @@ pub(crate) struct SealedWork {
     releasable: Option<BlockHeight>,
     /// Durable checkpoints, with what they need.
     graces: VecDeque<Grace>,
+    pub check: Option<SealedCheck>,
 }
 
 #[derive(Debug)]
@@ -159,7 +164,7 @@ impl SealedWork {
         self.missing
     }
 
-    const fn next_job(&mut self) -> u64 {
+    pub const fn next_job(&mut self) -> u64 {
         self.last_job += 1;
         self.last_job
     }
@@ -186,7 +191,9 @@ impl Replica {
         if self.is_stopped() {
             return;
         }
-        let Some(loading) = self.sealed.loading.take_if(|it| it.number == number) else { return };
+        let Some(loading) = self.sealed.loading.take_if(|it| it.number == number) else {
+            return self.sealed_are_checked(number);
+        };
         if loading.releases.is_some() {
             self.sealed.releasable = loading.releases;
             return self.continue_sealed();

@@ -101,6 +101,11 @@ impl Node {
                     it.replica.handle_sealed_loaded(*number, &found)
                 });
             }
+            SealedJob::Check { number, pages } => {
+                pages.iter().try_for_each(|it| store.page(it).map(drop))?;
+                context.note(self.place(), chain.get(), "checks pages", [pages.len() as u64, 0]);
+                self.input(chain, context, |it, _| it.replica.handle_sealed_loaded(*number, &[]));
+            }
             SealedJob::Prune(retained) => {
                 retained
                     .iter()
@@ -110,19 +115,21 @@ impl Node {
         Ok(())
     }
 
-    /// Sometimes damages a page that the job reads, but never one of its last two copies: a disk may
-    /// be lost as well.
+    /// Sometimes damages a page that the job reads, but never one of its last two copies that stay:
+    /// a disk may be lost as well.
     fn damage_a_page(&self, chain: ChainId, job: &SealedJob, context: &mut Context) {
         let page = match job {
             SealedJob::Read { reads, .. } => match context.process_prng.pick(reads) {
                 Some(Read::Page { page, .. }) => Some(page),
                 _ => None,
             },
-            SealedJob::Load { pages, .. } => context.process_prng.pick(pages),
+            SealedJob::Load { pages, .. } | SealedJob::Check { pages, .. } => {
+                context.process_prng.pick(pages)
+            }
             SealedJob::Prune(_) => None,
         };
         let Some(page) = page.filter(|_| context.process_prng.happens(DAMAGED)) else { return };
-        if copies(chain, page, context).count() > 2 {
+        if copies(chain, page, context).filter(|it| stays(it.0, chain, context)).count() > 2 {
             context.note(self.place(), chain.get(), "damaged page", [page.id.number, 0]);
             context.disk(self.number).sealed_mut(chain).damage(page.id);
         }
@@ -132,6 +139,13 @@ impl Node {
         let is_reached = |node| !context.network.is_cut(self.place(), Place::Node(node));
         copies(chain, page, context).find(|(node, _)| is_reached(*node)).map(|(_, it)| it.clone())
     }
+}
+
+/// Whether this node has a member of the chain that is not ordered to leave.
+fn stays(node: u16, chain: ChainId, context: &Context) -> bool {
+    let Some(now) = context.rosters.get(&chain).map(|it| &it.now) else { return true };
+    let leaving = now.change.and_then(|it| it.remove);
+    now.numbers.iter().any(|it| Some(*it) != leaving && context.cluster.home(chain, *it) == node)
 }
 
 /// The nodes whose disks have this page undamaged.

@@ -44,8 +44,8 @@ const BLOCK_THREADS: usize = 4;
 const THREAD_READS_MIN: usize = 64;
 /// Most threads that read for one chain's queries and peers.
 const QUERY_THREADS: usize = 2;
-/// Most blocking threads of one chain: those above, and one each for loading and pruning.
-pub const SEALED_THREADS: usize = BLOCK_THREADS + QUERY_THREADS + 2;
+/// Most blocking threads of one chain: those above, and one each for loading, checking and pruning.
+pub const SEALED_THREADS: usize = BLOCK_THREADS + QUERY_THREADS + 3;
 /// Time limit of a query's reads. Shorter than routers wait for a reply.
 const QUERY_WAIT: Duration = Duration::from_millis(2_000);
 
@@ -176,6 +176,12 @@ impl ChainPages {
         };
         loaded.extend(self.each(rest, load, following, None).await?.into_iter().flatten());
         Ok(loaded)
+    }
+
+    /// Replaces those of the pages that are damaged.
+    async fn check(&self, pages: Vec<SealedInfo>) -> Result<(), StorageFault> {
+        let read = |store: &SealedPages, chain, it: &SealedInfo| store.page(chain, it).map(drop);
+        self.each(pages, read, |_| Vec::new(), None).await.map(drop)
     }
 
     /// Does `work` for each item in order, on a blocking thread. If that lacks a page, the page is

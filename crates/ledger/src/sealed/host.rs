@@ -77,6 +77,12 @@ impl Ledger {
         log.pages.keys().map(|number| log.info(*number))
     }
 
+    /// Whether the state still names this page.
+    #[must_use]
+    pub fn has_sealed(&self, page: SealedId) -> bool {
+        self.core.terms.sealed.log(page.log).pages.contains_key(&page.number)
+    }
+
     /// The pages that are in memory, by log.
     pub fn resident_sealed(&self) -> impl Iterator<Item = (SealedInfo, SealedPage)> {
         self.core.terms.sealed.logs.iter().flat_map(|log| {

@@ -191,6 +191,10 @@ impl Cluster {
                 let loaded = loaded.collect::<Result<Vec<_>, _>>()?;
                 self.act(validator, |replica| replica.handle_sealed_loaded(*number, &loaded));
             }
+            SealedJob::Check { number, pages } => {
+                pages.iter().try_for_each(|it| store.page(it).map(drop))?;
+                self.act(validator, |replica| replica.handle_sealed_loaded(*number, &[]));
+            }
             SealedJob::Prune(retained) => {
                 retained
                     .iter()

@@ -64,7 +64,7 @@ impl Cluster {
     }
 
     /// As the live replica that is furthest has them.
-    fn present(&self) -> Validators {
+    pub fn present(&self) -> Validators {
         let all = self.live().into_iter().map(|number| self.replica(number).ledger().validators());
         all.max_by_key(|validators| validators.revision).unwrap().clone()
     }

@@ -11,6 +11,7 @@ use tributary_types::{AccountId, Amount, PaymentKind, Receipt, Reference};
 
 use crate::cluster::{Cluster, Event};
 use crate::fixture::{BANK, CHAIN, POUND, START, bank_key, config, customer, id};
+use crate::membership::change;
 
 const HOUR_MS: u64 = 3_600_000;
 /// Keys that each test pays with at first. Half of them are kept long.
@@ -160,6 +161,20 @@ fn damaged_pages_come_from_a_peer() {
     damage_all(&mut cluster, leader);
     check_all_replay(&mut cluster);
     assert_eq!(cluster.leader(), Some(leader));
+}
+
+#[test]
+fn a_validator_with_the_last_good_pages_leaves_only_after_the_others_have_them() {
+    let (mut cluster, _) = with_keys_on_disk(limits(), 0);
+    (0..2).for_each(|node| damage_all(&mut cluster, node));
+    cluster.crash(2);
+    cluster.operate(&change(None, Some(2)));
+    cluster.run(5_000);
+    assert!(!cluster.present().is_decided && cluster.present().numbers == [0, 1, 2]);
+    cluster.restart(2);
+    cluster.await_members(&[0, 1]);
+    cluster.crash(2);
+    check_all_replay(&mut cluster);
 }
 
 #[test]

@@ -53,9 +53,10 @@ pub async fn of_validators(client: &Client, chain: ChainId) -> Result<Option<Pro
             (2, format!("chain {peer} to acknowledge the new validators, through a relay"))
         }
         _ if now.is_decided => (1, "the validators to sign the next set".to_owned()),
-        (_, None) => {
-            (0, "a quorum of the other validators to be up, with all old blocks".to_owned())
-        }
+        (_, None) => (
+            0,
+            "a quorum of the other validators to be up, with all old blocks and keys".to_owned(),
+        ),
         (_, Some(number)) => {
             let found = heights(client, chain).await?.into_iter().find(|it| it.0 == number);
             let what = match found.map(|it| it.1) {

@@ -37,7 +37,7 @@ use crate::storage::Storage;
 use crate::storage::log::LogJob;
 use crate::storage::sealed::{ChainPages, SealedJobs};
 
-/// Most completions that wait for a chain besides those of its log writes: one checkpoint, two
+/// Most completions that wait for a chain besides those of its log writes: one checkpoint, three
 /// jobs on sealed pages, one signature, and one snapshot for each validator.
 const OTHER_COMPLETIONS_MAX: usize = 128;
 

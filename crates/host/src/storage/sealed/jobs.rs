@@ -21,6 +21,7 @@ use crate::history::archive::backfill::blocking;
 pub struct SealedJobs {
     reads: watch::Sender<(u64, Vec<Read>)>,
     loads: watch::Sender<(u64, Vec<SealedInfo>)>,
+    checks: watch::Sender<(u64, Vec<SealedInfo>)>,
     prunes: watch::Sender<Vec<Retained>>,
 }
 
@@ -47,6 +48,15 @@ impl SealedJobs {
             }
         };
         supervisor.task(&format!("sealed-loads-{chain}"), work(self.loads.subscribe(), load));
+        let (pages, done) = shared();
+        let check = move |(number, wanted)| {
+            let (pages, done) = (Arc::clone(&pages), done.clone());
+            async move {
+                pages.check(wanted).await?;
+                answer(done, Completion::SealedLoaded(number, Vec::new())).await
+            }
+        };
+        supervisor.task(&format!("sealed-checks-{chain}"), work(self.checks.subscribe(), check));
         let (pages, _) = shared();
         let prune = move |retained: Vec<Retained>| {
             // With the pages it holds a sender to the chain, so a stopped replica waits for it.
@@ -60,6 +70,7 @@ impl SealedJobs {
         match job {
             SealedJob::Read { number, reads } => drop(self.reads.send_replace((number, reads))),
             SealedJob::Load { number, pages } => drop(self.loads.send_replace((number, pages))),
+            SealedJob::Check { number, pages } => drop(self.checks.send_replace((number, pages))),
             SealedJob::Prune(retained) => drop(self.prunes.send_replace(retained)),
         }
     }
