@@ -98,6 +98,7 @@ impl Replica {
         if let Err(fatality) = self.engine.set_members(validators) {
             return self.stop(fatality);
         }
+        self.end_sealed_check();
         self.send_clock_notice_soon();
     }
 

@@ -214,7 +214,9 @@ impl Replica {
     pub(crate) fn begin_sealed(&mut self, installing: Option<u64>) {
         let missing = self.ledger.missing_sealed().count() as u64;
         let (last_job, graces) = (self.sealed.last_job, std::mem::take(&mut self.sealed.graces));
-        self.sealed = SealedWork { last_job, missing, installing, graces, ..Default::default() };
+        let check = self.sealed.check.take();
+        self.sealed =
+            SealedWork { last_job, missing, installing, graces, check, ..Default::default() };
         if let Some(index) = installing {
             self.note_sealed_of_checkpoint(index);
         }

@@ -70,7 +70,12 @@ impl Node {
     }
 
     fn lack_page(&mut self, chain: ChainId, job: SealedJob, context: &mut Context) {
+        // This job may have been replaced, so it must not wake a stalled replica.
+        let is_check = matches!(job, SealedJob::Check { .. });
         self.do_later(chain, job, RETRY_US_MAX, context);
+        if is_check {
+            return;
+        }
         self.input(chain, context, |it, _| it.replica.handle_sealed_unavailable());
     }
 

@@ -178,6 +178,17 @@ fn a_validator_with_the_last_good_pages_leaves_only_after_the_others_have_them()
 }
 
 #[test]
+fn a_dead_validator_with_the_last_good_pages_leaves_after_ten_minutes() {
+    let (mut cluster, _) = with_keys_on_disk(limits(), 0);
+    (0..2).for_each(|node| damage_all(&mut cluster, node));
+    cluster.crash(2);
+    cluster.operate(&change(None, Some(2)));
+    cluster.run(599_000);
+    assert_eq!(cluster.present().numbers, [0, 1, 2]);
+    cluster.await_members(&[0, 1]);
+}
+
+#[test]
 fn a_follower_that_waits_confirms_entries_and_leads_only_to_hand_over() {
     let limits = Limits { log_tail_bytes: 1 << 20, log_lag_bytes: 1 << 20, ..limits() };
     let (mut cluster, leader) = with_keys_on_disk(limits, 3);
