@@ -14,6 +14,7 @@
 mod fetch;
 mod jobs;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -48,6 +49,8 @@ const QUERY_THREADS: usize = 2;
 pub const SEALED_THREADS: usize = BLOCK_THREADS + QUERY_THREADS + 3;
 /// Time limit of a query's reads. Shorter than routers wait for a reply.
 const QUERY_WAIT: Duration = Duration::from_millis(2_000);
+/// A check waits this long for a page, and then takes the others first.
+const CHECK_TURN: Duration = Duration::from_secs(15);
 
 /// One of the [`QUERY_THREADS`]. The blocking work holds it, because that goes on after its caller has
 /// given up. The chain's own jobs need none.
@@ -181,7 +184,14 @@ impl ChainPages {
     /// Replaces those of the pages that are damaged.
     async fn check(&self, pages: Vec<SealedInfo>) -> Result<(), StorageFault> {
         let read = |store: &SealedPages, chain, it: &SealedInfo| store.page(chain, it).map(drop);
-        self.each(pages, read, |_| Vec::new(), None).await.map(drop)
+        let mut pages = VecDeque::from(pages);
+        while let Some(page) = pages.pop_front() {
+            match timeout(CHECK_TURN, self.each(vec![page], read, |_| Vec::new(), None)).await {
+                Ok(checked) => drop(checked?),
+                Err(_) => pages.push_back(page),
+            }
+        }
+        Ok(())
     }
 
     /// Does `work` for each item in order, on a blocking thread. If that lacks a page, the page is
