@@ -75,6 +75,10 @@ pub const HOLDS_MAX: usize = 1 << 22;
 pub const REFUNDED_MAX: usize = 1 << 23;
 /// Most open holds of one chain from version 8 on. Slots that arrive can bring as many again.
 pub const HOLDS_OF_CHAIN_MAX: usize = 1 << 25;
+/// Most open escrows of one chain. This and the next limit bind new ones, not those of arriving slots.
+pub const ESCROWS_MAX: usize = 1 << 22;
+/// Most open escrows of one institution's payers on one chain.
+pub const ESCROWS_OF_INSTITUTION_MAX: u64 = 1 << 20;
 /// From version 8 on, a key that is kept longer than this after the time of its payment's id is a
 /// reference. References have room of their own. A page lasts as long as its latest key, so with a
 /// higher bound a few longer keys would keep all keys of a day.

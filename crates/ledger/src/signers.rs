@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::AccountStatus;
 use tributary_chain::epoch::ShortId;
 use tributary_chain::signers::{
-    JointSignature, KeyReset, SEVERAL_SIGNERS, Signers, SignersChange, SignersError, SignersOrder,
+    JointSignature, KeyReset, KeySignature, SEVERAL_SIGNERS, SIGNERS_MAX, Signers, SignersChange, SignersError, SignersOrder,
     joint_message,
 };
-use tributary_chain::terms::Terms;
+use tributary_chain::terms::{Terms, approval_message};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Encode as _, InstitutionId, OutcomeCode, SlotRange, TimeMs, canonical,
+    AccountId, Encode as _, InstitutionId, OutcomeCode, PublicKey, SlotRange, TimeMs, canonical,
 };
 
 use crate::collections::expiring::Entry;
@@ -111,6 +111,20 @@ impl Core {
         );
         signers.verify(signers.threshold, message, &joint.signatures)?;
         Ok(true)
+    }
+
+    /// The keys whose approval holds now.
+    pub(crate) fn approvers(&self, context: &PaymentContext<'_>, time: TimeMs) -> Vec<PublicKey> {
+        let Some((terms, kept_until)) = context.terms else { return Vec::new() };
+        let is_usable = |it: &&JointSignature| {
+            it.signatures.len() <= SIGNERS_MAX
+                && self.can_pay_once(context.payment, it.expires, *kept_until, time)
+        };
+        let Some(approval) = terms.approval.as_deref().filter(is_usable) else { return Vec::new() };
+        let (cluster, sender) = (&self.rules.cluster, context.institution);
+        let message = approval_message(cluster, sender, context.record, terms, approval.expires);
+        let holds = |it: &&KeySignature| it.key.verifies(&message, &it.signature);
+        approval.signatures.iter().filter(holds).map(|it| it.key).collect()
     }
 
     /// Whether signatures under a payment's key, which end at `expires`, hold now and can pay only once.

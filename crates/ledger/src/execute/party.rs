@@ -28,6 +28,17 @@ pub struct Party {
     pub status: AccountStatus,
 }
 
+impl Party {
+    /// Without its sponsor's freeze. A regulator's block is checked apart.
+    #[must_use]
+    pub const fn unfrozen(self) -> Self {
+        match self.status {
+            AccountStatus::Frozen => Self { status: AccountStatus::Open, ..self },
+            AccountStatus::Open | AccountStatus::Closed => self,
+        }
+    }
+}
+
 /// The rules that need only the payment and its accounts, so that a dry run can apply them too.
 /// A side is `None` if the caller cannot see it, such as a user of another chain.
 ///
@@ -105,8 +116,7 @@ impl Core {
         let from = payers.debit_row(payment.debit, None)?;
         let to = payees.credit_row(payment.credit, None)?;
         let open = |party: Party| Party { status: AccountStatus::Open, ..party };
-        let payer = payers.row(from).party();
-        let payer = if payer.status == AccountStatus::Frozen { open(payer) } else { payer };
+        let payer = payers.row(from).party().unfrozen();
         check_accounts(payment, Some(payer), Some(open(payees.row(to).party())))?;
         match payment.kind {
             PaymentKind::Redeem => self.compliance.restrictions.check(payment).map(|()| (from, to)),

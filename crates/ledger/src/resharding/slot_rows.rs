@@ -90,13 +90,24 @@ impl Core {
 }
 
 pub(super) fn send_rows<R: SlotRow>(core: &mut Core, receiver: ChainId, rows: &[R]) {
-    let mut weight = 0;
+    send_weighed(core, receiver, rows, R::weight, R::MESSAGE);
+}
+
+/// Each message but the last has at least the weight [`ROWS_PER_MESSAGE`].
+pub(crate) fn send_weighed<R: Clone>(
+    core: &mut Core,
+    receiver: ChainId,
+    rows: &[R],
+    weight: fn(&R) -> usize,
+    message: fn(Vec<R>) -> ShapeMessage,
+) {
+    let mut sum = 0;
     let fills_message = |row: &R| {
-        weight = row.weight() + if weight < ROWS_PER_MESSAGE { weight } else { 0 };
-        weight >= ROWS_PER_MESSAGE
+        sum = weight(row) + if sum < ROWS_PER_MESSAGE { sum } else { 0 };
+        sum >= ROWS_PER_MESSAGE
     };
     for rows in rows.split_inclusive(fills_message) {
-        core.channels.send(receiver, R::MESSAGE(rows.to_vec()).into());
+        core.channels.send(receiver, message(rows.to_vec()).into());
     }
 }
 

@@ -34,7 +34,7 @@ impl Core {
         expected.ok_or(RuleBroken("hand-over that the HF chain did not announce"))
     }
 
-    pub(super) fn take_rows<R: SlotRow>(
+    pub(crate) fn take_rows<R: SlotRow>(
         &mut self,
         source: ChainId,
         rows: Vec<R>,

@@ -3,18 +3,23 @@
 //! Held money stays in the payer's balance, but only a capture can spend it. So a hold, its void
 //! and its expiry move no money. A capture is an ordinary payment in books and histories.
 
+mod escrow;
 mod moving;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tributary_chain::terms::Leg;
+use tributary_chain::terms::{Escrow, Leg};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, TimeMs,
     canonical,
 };
 
+pub(crate) use self::escrow::Approvers;
+pub(crate) use self::moving::MovingEscrow;
+
+use self::escrow::EscrowRow;
 use super::splits::legs_of;
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
@@ -67,6 +72,7 @@ pub struct AccountHolds {
 pub(crate) struct Holds {
     pub(crate) table: ExpiringTable<Hold>,
     pub(crate) payers: Payers,
+    pub(crate) escrows: ExpiringTable<EscrowRow>,
 }
 
 /// Derived from the table and the reserved fees. Payers are row numbers of accounts.
@@ -130,6 +136,7 @@ impl UserChain {
         block: &mut Block,
         context: &PaymentContext<'_>,
         duration_ms: u64,
+        escrow: Option<&Escrow>,
     ) -> Result<Receipt, Refusal> {
         let (payment, limits) = (context.payment, core.rules.limits());
         if duration_ms == 0 {
@@ -138,9 +145,16 @@ impl UserChain {
         if duration_ms > limits.hold_ms_max {
             return Err(Refusal::too_long(limits.hold_ms_max));
         }
+        if let Some(escrow) = escrow {
+            core.check_new_escrow(payment.debit, escrow)?;
+        }
         let receipt =
             self.move_money(core, block, Plan::Hold(context, block.time.plus_ms(duration_ms)))?;
         core.compliance.count_hold(payment.debit, payment.amount);
+        if let Some(escrow) = escrow.cloned() {
+            let row = EscrowRow { payer: payment.debit, hold: payment.id, escrow };
+            core.terms.holds.escrows.insert(row);
+        }
         Ok(receipt)
     }
 
@@ -152,7 +166,7 @@ impl UserChain {
         (id, further): (PaymentId, &[Leg]),
         fingerprint: Fingerprint,
     ) -> Result<Receipt, Refusal> {
-        let hold = core.open_hold(block, context, id)?;
+        let hold = core.open_hold(block, context, id, &Approvers::new())?;
         let legs = legs_of(core, context.payment, further)?;
         // The payer has trusted only this institution, and only a flow to it has headroom reserved.
         if !legs.iter().all(|leg| leg.credit.has_sponsor_of(hold.merchant)) {
@@ -242,7 +256,7 @@ impl Core {
         context: &PaymentContext<'_>,
         id: PaymentId,
     ) -> Result<Receipt, Refusal> {
-        let hold = self.open_hold(block, context, id)?;
+        let hold = self.open_hold(block, context, id, &Approvers::new())?;
         if hold.amount != context.payment.amount {
             return Err(OutcomeCode::HoldNotOpen.into());
         }
@@ -265,7 +279,7 @@ impl Core {
 
     /// Adds a hold from another chain. `false` if it exists or is not covered.
     fn adopt_hold(&mut self, hold: Hold) -> bool {
-        let Holds { table, payers } = &self.terms.holds;
+        let Holds { table, payers, .. } = &self.terms.holds;
         let payer = self.covering_payer(payers, &hold).filter(|_| table.get(hold.key()).is_none());
         let Some(payer) = payer else { return false };
         self.terms.holds.table.insert(hold);
@@ -295,7 +309,7 @@ impl Core {
             let payer = self.accounts.find(fee.debit).filter(covers)?;
             payers.set_held(payer, payers.held(payer) + fee.amount.get());
         }
-        Some(payers)
+        self.terms.holds.are_escrows_valid().then_some(payers)
     }
 
     /// The payer's row, if its available money covers a further hold.
@@ -311,8 +325,21 @@ impl Core {
         balance.and_then(|it| it.checked_sub(Amount::new(payers.held(payer)))).unwrap_or_default()
     }
 
-    /// The hold that a capture or void names. It must be between the same accounts.
+    /// As [`Core::find_hold`], for taking or freeing its money: an escrow's keys must have approved.
     pub(crate) fn open_hold(
+        &self,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        id: PaymentId,
+        approvers: &Approvers,
+    ) -> Result<Hold, Refusal> {
+        let hold = self.find_hold(block, context, id)?;
+        self.check_escrow(context, &hold, block.time, approvers)?;
+        Ok(hold)
+    }
+
+    /// The hold that a capture or void names. It must be between the same accounts.
+    pub(crate) fn find_hold(
         &self,
         block: &Block,
         context: &PaymentContext<'_>,
@@ -331,12 +358,12 @@ impl Core {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
         self.free_headroom_of(&hold, amount);
         let is_detached = self.is_detached(&hold);
-        let Holds { table, payers } = &mut self.terms.holds;
+        let Holds { table, payers, .. } = &mut self.terms.holds;
         if !is_detached {
             payers.set_held(payer, payers.held(payer) - amount.get());
         }
         if amount == hold.remaining {
-            table.remove(hold.key());
+            self.terms.holds.remove(&hold);
         } else if let Some(open) = table.get_mut(hold.key()) {
             open.remaining = Amount::new(hold.remaining.get() - amount.get());
         }
@@ -359,7 +386,7 @@ impl Ledger {
         limit: usize,
     ) -> Option<AccountHolds> {
         let payer = self.core.accounts.find(account)?;
-        let Holds { table, payers } = &self.core.terms.holds;
+        let Holds { table, payers, .. } = &self.core.terms.holds;
         let first = after.map_or(0, |id| id.get() + 1);
         let holds = table.range((account.get(), first)..=(account.get(), u128::MAX));
         let held = Amount::new(payers.held(payer));

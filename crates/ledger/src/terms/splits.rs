@@ -8,7 +8,8 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, OutcomeCode, Receipt};
 
 use crate::execute::block::Block;
-use crate::execute::payment::{PaymentContext, RowHints};
+use crate::execute::party::PartyRow as _;
+use crate::execute::payment::PaymentContext;
 use crate::execute::permit::{Legs, Plan, Row, Rows};
 use crate::refusal::Refusal;
 use crate::state::Core;
@@ -28,18 +29,22 @@ impl UserChain {
         self.move_money(core, block, Plan::Split(context, Legs { all: &legs, fingerprint }))
     }
 
-    /// Checks the parties of all legs, and that no merchant's total overflows.
+    /// Checks the parties of all legs, and that no merchant's total overflows. With `passes_freeze`,
+    /// the sponsor's freeze of the payer does not count.
     pub(crate) fn find_split_rows(
         &self,
         core: &Core,
         context: &PaymentContext<'_>,
         legs: &[Payment],
+        passes_freeze: bool,
     ) -> Result<Vec<Rows>, Refusal> {
         let payer = core.accounts.debit_row(context.payment.debit, context.row_hints.debit)?;
-        let hints = RowHints { debit: Some(payer), credit: None };
+        let party = core.accounts.row(payer).party();
+        let party = if passes_freeze { party.unfrozen() } else { party };
         let mut rows = Vec::with_capacity(legs.len());
         for leg in legs {
-            let (_, proxy) = core.find_parties(leg, hints, &core.accounts, &self.proxies)?;
+            let proxy = self.proxies.credit_row(leg.credit, None)?;
+            core.check_parties(leg, Some(party), Some(self.proxies.row(proxy).party()))?;
             self.proxies.row(proxy).after_payment(leg.amount)?;
             rows.push((Row::Account(payer), Row::Proxy(proxy)));
         }

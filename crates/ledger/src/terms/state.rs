@@ -89,7 +89,7 @@ impl TermsState {
         // The queues of pending payments keep `pending` small. A page is hashed when it is sealed.
         let Self { keys, holds, refunded, pending: _, sealed: _, giving: _, issuer_keys_until: _ } =
             self;
-        keys.touched() + holds.table.touched() + refunded.touched()
+        keys.touched() + holds.table.touched() + holds.escrows.touched() + refunded.touched()
     }
 }
 

@@ -42,7 +42,9 @@ impl<'a> Permit<'a> {
         hold: Hold,
         legs: Legs<'a>,
     ) -> Result<Self, Refusal> {
-        let leg_rows = chain.find_split_rows(core, context, legs.all)?;
+        // A freeze would give the payer's institution a veto against the keys of an escrow.
+        let passes_freeze = core.escrow_of(&hold).is_some();
+        let leg_rows = chain.find_split_rows(core, context, legs.all, passes_freeze)?;
         let (rows, amount) = (leg_rows[leg_rows.len() - 1], sum_of(legs.all));
         core.accounts.row(rows.0.number()).debits_after(amount)?;
         if core.is_hold_paused(context.payment) {

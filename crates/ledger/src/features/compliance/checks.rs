@@ -12,10 +12,10 @@ use std::slice::from_ref;
 
 use tributary_chain::policy::rule::{Facts, Tested};
 use tributary_chain::policy::ruling::Ruling;
-use tributary_chain::signers::{JointSignature, KeySignature, SIGNERS_MAX, Signers};
-use tributary_chain::terms::{Purpose, Terms, approval_message};
+use tributary_chain::signers::Signers;
+use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, Amount, OutcomeCode, PaymentKind, PublicKey, RuleId, TimeMs};
+use tributary_types::{AccountClass, Amount, OutcomeCode, PaymentKind, RuleId, TimeMs};
 
 use super::embargoes::merchant_facts;
 use super::fees::DueFees;
@@ -223,26 +223,8 @@ impl Core {
         time: TimeMs,
     ) -> Result<(), Refusal> {
         let approvers = self.approvers(context, time);
-        let is_met = |signers: &Signers| {
-            signers.keys.iter().filter(|key| approvers.contains(key)).count()
-                >= signers.threshold.into()
-        };
-        let unmet = needed.iter().find(|(_, signers)| !is_met(signers));
+        let unmet = needed.iter().find(|(_, signers)| !signers.are_met_by(&approvers));
         refuse(unmet.map(|(rule, _)| *rule), OutcomeCode::ApprovalMissing)
-    }
-
-    /// The keys whose approval holds now.
-    fn approvers(&self, context: &PaymentContext<'_>, time: TimeMs) -> Vec<PublicKey> {
-        let Some((terms, kept_until)) = context.terms else { return Vec::new() };
-        let is_usable = |it: &&JointSignature| {
-            it.signatures.len() <= SIGNERS_MAX
-                && self.can_pay_once(context.payment, it.expires, *kept_until, time)
-        };
-        let Some(approval) = terms.approval.as_deref().filter(is_usable) else { return Vec::new() };
-        let (cluster, sender) = (&self.rules.cluster, context.institution);
-        let message = approval_message(cluster, sender, context.record, terms, approval.expires);
-        let holds = |it: &&KeySignature| it.key.verifies(&message, &it.signature);
-        approval.signatures.iter().filter(holds).map(|it| it.key).collect()
     }
 }
 

@@ -3,6 +3,7 @@
 mod charges;
 mod corrections;
 mod desk;
+mod escrow;
 mod exchanges;
 mod fees;
 mod limits;

@@ -1,12 +1,14 @@
 //! Slots with more keys, refunded sums and holds than one hand-over carries.
 
 use tributary_chain::set_rules::TermLimits;
+use tributary_chain::terms::{Escrow, EscrowHold};
 use tributary_ledger::IndexKey;
 use tributary_ledger::limits::GROUP_ROWS_MAX;
 use tributary_ledger::sealed::LogId;
 use tributary_ledger::shape::{StuckCause, StuckSlot, StuckSlots};
 
 use super::*;
+use crate::harness::owner_key;
 
 /// More than one hand-over carries.
 const MANY: usize = GROUP_ROWS_MAX + 11_000;
@@ -227,6 +229,29 @@ fn many_holds_follow_their_payer_and_may_end_on_the_way() {
     scene.finish();
     let holds = scene.world.ledger(TWO).holds_of(scene.walk_in, None, 0).unwrap();
     assert_eq!((holds.held, scene.world.ledger(ONE).rules().holds), (amount(MANY as u128), 0));
+}
+
+#[test]
+fn many_escrows_follow_their_payer_and_keep_their_keys() {
+    let mut scene = Scene::new(9, SLOT);
+    let escrow = Escrow::new(2, (1..=32).map(|it| owner_key(it).public()).collect(), None);
+    // Each weighs as much as 12 rows, and 700 fit a batch.
+    for (count, duration_ms) in [(700, DAY_MS); 6].into_iter().chain([(10, 20_000)]) {
+        let purpose = Purpose::Escrow(Box::new(EscrowHold { duration_ms, escrow: escrow.clone() }));
+        scene.pay_all(ONE, (0..count).map(|_| Terms::new(None, purpose.clone())));
+    }
+    scene.order(TWO);
+    scene.until(|scene| scene.world.ledger(ONE).account(&scene.walk_in).is_none());
+    assert!(scene.world.ledger(ONE).rules().holds > 10);
+    scene.round();
+    scene.world.restart(ONE);
+    scene.world.restart(TWO);
+    scene.world.advance(20_000);
+    scene.finish();
+    let receiver = scene.world.ledger(TWO);
+    let holds = receiver.holds_of(scene.walk_in, None, usize::MAX).unwrap().holds;
+    assert_eq!((holds.len(), scene.world.ledger(ONE).rules().holds), (4_200, 0));
+    assert!(holds.iter().all(|it| receiver.escrow(it.payer, it.id).unwrap().1 == escrow));
 }
 
 #[test]

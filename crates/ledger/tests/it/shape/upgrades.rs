@@ -61,7 +61,7 @@ fn a_notice_raises_a_chain_to_version_8_only() {
 
 #[test]
 fn a_later_tag_freezes_under_old_rules_and_waits_under_new_ones() {
-    for (version, tag) in [(7, 31), (8, 31), (8, 32), (8, 33), (8, 65), (9, 200)] {
+    for (version, tag) in [(7, 31), (8, 31), (8, 32), (8, 33), (8, 37), (8, 65), (9, 200)] {
         let mut world = World::upgraded(1, Parameters::default());
         world.upgrade(ONE, version);
         let delivery = liar(&world, vec![tag, 0, 0, 0, 0]).delivery(0);
