@@ -332,6 +332,9 @@ fn queries() -> Vec<Query> {
         Query::SlotCounts { from: <_>::default(), before: <_>::default() },
         Query::Clearing(tributary_ledger::clearing::ClearingQuery::Schemes),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
+        Query::CreditLines(vec![account]),
+        Query::Transactions(vec![tributary_types::Position::NONE]),
+        Query::Escrows(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {
             first: tributary_types::Slot::new(0).expect("a slot"),
             last: tributary_types::Slot::new(99).expect("a slot"),

@@ -232,6 +232,9 @@ impl Reader {
             | AnswerValue::RefundedExchange(_)
             | AnswerValue::SlotCounts(_)
             | AnswerValue::VoidedHolds(_)
+            | AnswerValue::Transactions(_)
+            | AnswerValue::Escrows(_)
+            | AnswerValue::CreditLines(_)
             | AnswerValue::MerchantProfiles(_)
             | AnswerValue::Withheld => true,
         };
@@ -366,6 +369,7 @@ mod tests {
             (Query::Keys(vec![key, foreign_key]), "yy--yy", "-----y"),
             (Query::Proxy(merchant), "yyy-yy", "y-y--y"),
             (Query::Totals { merchant, times: vec![], last: <_>::default() }, "yyy-yy", "y-y--y"),
+            (Query::CreditLines(vec![merchant, payer]), "yy--yy", "y----y"),
             (Query::AccountIds(vec![merchant, payer]), "yy--yy", "y----y"),
             (
                 Query::SlotCounts { from: <_>::default(), before: <_>::default() },

@@ -68,7 +68,7 @@ pub use execute::rules_change::RulesView;
 pub use features::{charter as governance, clearing, compliance};
 pub use genesis::{ChainKind, ChainSpec, Genesis, GenesisError, Parameters};
 pub use ledger::{AdmissionError, BlockResult, DeliveryCheck, Ledger, check_body_limits};
-pub use outcome::BlockOutcomes;
+pub use outcome::{BlockOutcomes, BookedLeg, BookedTransaction, LegRole};
 pub use outgoing::Outgoing;
 pub use owners::{InlineVerifier, SignatureVerifier};
 pub use page::{Page, PageBytes, PageKey};

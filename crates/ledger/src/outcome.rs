@@ -2,11 +2,14 @@
 //!
 //! The items of the body come first. The *late* outcomes follow: payments of earlier blocks that
 //! were decided in this one (a waiting refund, a transfer whose reply came), transfers from
-//! other chains that were credited or refused here, and the further legs of splits and exchanges. The index in
-//! this order is the outcome's position in its block, and its leaf in the receipts tree.
+//! other chains that were credited or refused here, and the further legs of splits, exchanges and
+//! transactions. The index in this order is the outcome's position in its block, and its leaf in the
+//! receipts tree.
 //!
 //! After the outcomes, the tree has a leaf for each accepted payment that carries a document. So the
 //! proof of an outcome has the same form with and without a document.
+
+mod transactions;
 
 use tributary_chain::merkle::{RangePath, TreeCommitment};
 use tributary_chain::record::DocumentFingerprint;
@@ -15,6 +18,7 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, e
 use tributary_types::payment::Payment;
 use tributary_types::{Domain, Hash, PaymentRecord, Position, Receipt};
 
+pub use self::transactions::{BookedLeg, BookedTransaction, LegRole};
 use crate::collections::leaves::{Leaves, leaf};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

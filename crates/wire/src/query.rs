@@ -11,6 +11,7 @@ use tributary_chain::merkle::RangePath;
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_chain::record::{Record, RecordSubject};
 use tributary_chain::resolution::AdminAction;
+use tributary_chain::terms::Escrow;
 use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery};
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::governance::{Act, GovernanceView, Inventory, Needed};
@@ -21,7 +22,7 @@ use tributary_ledger::proof::{
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::signers::AccountSigners;
 use tributary_ledger::{
-    AccountHolds, AccountView, BooksReport, ChannelStatus, EngineState, EpochsView, Hold, KeptKey,
+    AccountHolds, AccountView, BookedTransaction, BooksReport, ChannelStatus, CreditLine, EngineState, EpochsView, Hold, KeptKey,
     KeyScope, MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus,
     ValidatorsView,
 };
@@ -39,6 +40,10 @@ use crate::witness::Committee;
 
 /// Most entries of one page of a list.
 pub const PAGE_ENTRIES_MAX: u32 = 1_000;
+/// Most positions of one [`Query::Transactions`].
+pub const TRANSACTIONS_PER_READ_MAX: usize = 64;
+/// Most positions of one [`Query::Escrows`].
+pub const ESCROWS_PER_READ_MAX: usize = 1_024;
 
 /// A read from one chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,6 +228,12 @@ pub enum Query {
     WholeGovernance(Option<Hash>),
     /// As [`Query::Acts`], which leaves them out too.
     AllActs(u64),
+    /// The credit lines of at most [`PAGE_ENTRIES_MAX`] users of one chain, or merchants on the HF chain.
+    CreditLines(Vec<AccountId>),
+    /// The transactions with a leg at one of at most [`TRANSACTIONS_PER_READ_MAX`] positions.
+    Transactions(Vec<Position>),
+    /// For each of at most [`ESCROWS_PER_READ_MAX`] outcomes, the escrow that it makes or tried to make.
+    Escrows(Vec<Position>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -313,6 +324,12 @@ pub enum AnswerValue {
     Needed(Option<Box<Needed>>),
     /// In milliseconds.
     SettlementInterval(u64),
+    /// In the order of the query.
+    CreditLines(Vec<Option<CreditLine>>),
+    /// Each once, oldest first, with the legs that the caller may read. One without such a leg is left out.
+    Transactions(Vec<BookedTransaction>),
+    /// In the order of the query. `None` where there is no escrow that the caller may read.
+    Escrows(Vec<Option<Escrow>>),
 }
 
 /// The number of events in some blocks, by the slot of the account that routes each payment.

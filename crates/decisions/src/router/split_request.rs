@@ -13,7 +13,7 @@ use tributary_types::{ChainId, PaymentRecord};
 use tributary_wire::router::{Outcome, RouterError};
 
 use crate::router::request_part::{QueueId, RoutedPart, payment_index};
-use crate::router::validation::{account_of_operation, chain_of_operation, chain_of_payment};
+use crate::router::validation::{account_of_operation, chain_of_operation, chain_of_payment, chain_of_transaction};
 
 /// Most requests have parts for at most this many queues.
 const PARTS_USUAL: usize = 4;
@@ -24,6 +24,8 @@ enum Items {
         records: Vec<PaymentRecord>,
         signatures: Vec<OwnerSignature>,
         terms: Vec<PaymentTerms>,
+        /// Spares other requests a search in `terms` for each payment.
+        has_transactions: bool,
     },
     Operations {
         operations: Vec<Operation>,
@@ -57,7 +59,9 @@ impl SplitRequest {
         queues_per_chain: NonZero<u8>,
     ) -> Self {
         let count = records.len();
-        Self::split(Items::Payments { records, signatures, terms }, count, routes, queues_per_chain)
+        let has_transactions = terms.iter().any(|it| it.terms.purpose.transaction().is_some());
+        let items = Items::Payments { records, signatures, terms, has_transactions };
+        Self::split(items, count, routes, queues_per_chain)
     }
 
     /// Splits operations into parts. Malformed operations get their result at once.
@@ -162,7 +166,7 @@ impl SplitRequest {
         let RoutedPart { part, items } = &mut self.parts[place].1;
         items.push(index);
         match &self.items {
-            Items::Payments { records, signatures, terms } => {
+            Items::Payments { records, signatures, terms, .. } => {
                 let found = signatures.binary_search_by_key(&index, |it| it.payment as usize);
                 if let Ok(found) = found {
                     let payment = payment_index(part.payments.len());
@@ -205,9 +209,16 @@ impl Items {
         queues_per_chain: NonZero<u8>,
     ) -> Result<QueueId, RouterError> {
         match self {
-            Self::Payments { records, .. } => {
-                let (chain, debit) = chain_of_payment(&records[index], routes)?;
-                Ok(QueueId::of(chain, debit, queues_per_chain))
+            Self::Payments { records, terms, has_transactions, .. } => {
+                let (chain, account) = if *has_transactions
+                    && let Some(found) = terms::find(terms, payment_index(index))
+                    && let Some(transaction) = found.purpose.transaction()
+                {
+                    chain_of_transaction(&records[index], transaction, routes)?
+                } else {
+                    chain_of_payment(&records[index], routes)?
+                };
+                Ok(QueueId::of(chain, account, queues_per_chain))
             }
             Self::Operations { operations, hf_chain } => {
                 let operation = &operations[index];
@@ -236,6 +247,7 @@ mod tests {
     use super::*;
     use crate::router::redirects::{Next, Redirects};
     use tributary_chain::operation::{OpenAccount, SetStatus};
+    use tributary_chain::terms::{Funding, Purpose, Terms, TransactionLeg, TransactionTerms};
     use tributary_chain::{AccountStatus, Action};
     use tributary_routing::table::SlotRange;
     use tributary_types::payment::Payment;
@@ -309,6 +321,22 @@ mod tests {
             };
             assert_eq!(request.parts.iter().filter(|(_, routed)| holds(routed)).count(), 1);
         }
+    }
+
+    #[test]
+    fn a_transaction_is_queued_by_its_account_and_one_with_two_slots_is_refused_alone() {
+        let [shop, driver] = ["shop", "driver"].map(|name| account(AccountClass::Hf, name, 0));
+        let (rider, label, amount) = (user("a", 0), "fare".parse().unwrap(), Amount::new(1));
+        let terms = [(0, user("b", 1)), (1, shop)].map(|(payment, payee)| {
+            let leg = TransactionLeg { label, payer: rider, payee, amount, funding: Funding::Balance };
+            let terms = TransactionTerms { account: rider, legs: vec![leg], reversal: None };
+            PaymentTerms { payment, terms: Terms::new(None, Purpose::Transaction(Box::new(terms))) }
+        });
+        let records = vec![record(rider, shop), record(driver, shop), record(rider, shop)];
+        let request = SplitRequest::payments(records, vec![], terms.to_vec(), &routes(), TWO);
+        assert_eq!(chains(&request), [(1, vec![1, 2])]);
+        let rule = terms::TransactionError::TwoShards(user("b", 1)).to_string();
+        assert_eq!(request.finish()[0], Err(RouterError::Malformed { field: "legs".into(), rule }));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::operation::Target;
-use tributary_chain::terms::{PaymentTerms, TermsSummary};
+use tributary_chain::terms::{PaymentTerms, TermsSummary, TransactionTerms};
 use tributary_chain::{Action, Operation};
 use tributary_routing::{RouteError, RouteTable, route, route_account};
 use tributary_types::payment::RecordError;
@@ -83,6 +83,19 @@ pub fn chain_of_payment(
         RouteError::CreditControl(account) => control_account("credit", account),
     })?;
     Ok((chain, payment.debit))
+}
+
+/// As [`chain_of_payment`], by the transaction's `account`. Its record can be between two merchants,
+/// though a customer's chain executes it.
+#[inline(never)]
+pub(super) fn chain_of_transaction(
+    record: &PaymentRecord,
+    terms: &TransactionTerms,
+    routes: &RouteTable,
+) -> Result<(ChainId, AccountId), RouterError> {
+    terms.check().map_err(|error| malformed("legs", error.to_string()))?;
+    record.parse().map_err(record_error)?;
+    Ok((route_account(terms.account, routes), terms.account))
 }
 
 /// Finds the chain of an operation: that of its account, or the HF chain for registry operations.

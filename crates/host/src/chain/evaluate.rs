@@ -171,6 +171,9 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
             let own = |id: &_| ledger.account(id).map(|_| *id).or_else(|| ledger.placed_id(*id));
             AnswerValue::AccountIds(all.iter().map(own).collect())
         }
+        Query::CreditLines(all) => {
+            AnswerValue::CreditLines(all.iter().map(|id| ledger.credit_line(*id)).collect())
+        }
         Query::Proxy(id) => AnswerValue::Proxy(ledger.proxy(id)),
         Query::Merchant(id) => AnswerValue::Merchant(ledger.merchant(id)),
         Query::MerchantProfile(id) => AnswerValue::MerchantProfiles(
@@ -250,6 +253,8 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::RefundedExchange(_)
         | Query::SlotCounts { .. }
         | Query::VoidedHolds(_)
+        | Query::Transactions(_)
+        | Query::Escrows(_)
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));
         }

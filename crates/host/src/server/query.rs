@@ -10,7 +10,8 @@ use tributary_wire::RefusalCause;
 use tributary_wire::history::HistoryEnd;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{
-    Answer, AnswerValue, EventsFrom, PAGE_ENTRIES_MAX, Query, ReplicaStatus,
+    Answer, AnswerValue, ESCROWS_PER_READ_MAX, EventsFrom, PAGE_ENTRIES_MAX, Query, ReplicaStatus,
+    TRANSACTIONS_PER_READ_MAX,
 };
 
 use self::refunds::refunded_exchange;
@@ -82,6 +83,7 @@ impl Queries {
     }
 
     /// `chain::evaluate` answers the queries without an arm from the state. Its match has no wildcard.
+    // tidy: long-function, one arm for each query
     async fn read(
         &self,
         chain: &ChainHandle,
@@ -126,7 +128,21 @@ impl Queries {
                 (as_of, AnswerValue::Blocks(self.archive.run(chain, read).await?))
             }
             Query::SlotCounts { from, before } => self.count(chain, reader, from, before).await?,
-            Query::VoidedHolds(positions) => self.voided_holds(chain, reader, positions).await?,
+            Query::VoidedHolds(ref at) => {
+                let at = at_most(at, PAGE_ENTRIES_MAX as usize, "voids")?;
+                let (as_of, holds) = self.terms(chain, query, reader, at, voids::holds).await?;
+                (as_of, AnswerValue::VoidedHolds(holds))
+            }
+            Query::Escrows(ref at) => {
+                let at = at_most(at, ESCROWS_PER_READ_MAX, "escrows")?;
+                let (as_of, escrows) = self.terms(chain, query, reader, at, voids::escrows).await?;
+                (as_of, AnswerValue::Escrows(escrows))
+            }
+            Query::Transactions(ref at) => {
+                let at = at_most(at, TRANSACTIONS_PER_READ_MAX, "transactions")?;
+                let (as_of, all) = self.terms(chain, query, reader, at, voids::transactions).await?;
+                (as_of, AnswerValue::Transactions(all))
+            }
             Query::ReceiptPath { first, count } => {
                 self.receipts.path(chain, reader, first, count).await?
             }
@@ -189,22 +205,29 @@ impl Queries {
         Ok((as_of, AnswerValue::SlotCounts(counts.await?)))
     }
 
-    async fn voided_holds(
+    /// Reads the terms at the positions that `query` names.
+    async fn terms<T: Send + 'static>(
         &self,
         chain: &ChainHandle,
+        query: Query,
         reader: Reader,
         positions: Vec<Position>,
-    ) -> Result<(AsOf, AnswerValue), NodeError> {
-        if positions.len() > PAGE_ENTRIES_MAX as usize {
-            return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} voids")));
-        }
-        let as_of = newest(chain, Query::VoidedHolds(positions.clone())).await?;
+        read: voids::TermsRead<T>,
+    ) -> Result<(AsOf, Vec<T>), NodeError> {
+        let as_of = newest(chain, query).await?;
         let (blocks, last) = (chain.reader.clone(), as_of.height);
-        let holds = self.archive.run(chain, move |wanted| {
-            voids::holds(&blocks, reader, &positions, last, &|| wanted.is_wanted())
+        let found = self.archive.run(chain, move |wanted| {
+            read(&blocks, reader, &positions, last, &|| wanted.is_wanted())
         });
-        Ok((as_of, AnswerValue::VoidedHolds(holds.await?)))
+        Ok((as_of, found.await?))
     }
+}
+
+fn at_most(positions: &[Position], limit: usize, what: &str) -> Result<Vec<Position>, NodeError> {
+    if positions.len() > limit {
+        return Err(NodeError::Refused(format!("a read has at most {limit} {what}")));
+    }
+    Ok(positions.to_vec())
 }
 
 /// The newest block, after a read barrier, for a query that the archive answers.

@@ -83,7 +83,7 @@ impl Query {
             | Self::HistoryWithin { account, .. }
             | Self::Totals { merchant: account, .. }
             | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
-            Self::AccountIds(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
+            Self::AccountIds(all) | Self::CreditLines(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
             Self::Compliance(query) => match (query.account(), query.home()) {
                 (_, Some(account)) => (OfAccount(account), HomeOf(account)),
                 (Some(account), None) => (OfAccount(account), Asked),
@@ -115,6 +115,8 @@ impl Query {
             | Self::StuckSlots(_)
             | Self::ReceiptPath { .. }
             | Self::RefundedExchange(_)
+            | Self::Transactions(_)
+            | Self::Escrows(_)
             | Self::VoidedHolds(_) => (Concerned, Asked),
             Self::SlotCounts { .. } => (Readers::Institutions, Asked),
             Self::Books | Self::Settlement => (Readers::All, Chains::All),

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use tributary_chain::Message;
-use tributary_types::PaymentRecord;
+use tributary_types::{Link, PaymentRecord};
 
 use crate::history::archive::block::Block;
 use crate::history::archive::blocks::BlockReader;
@@ -38,15 +38,17 @@ impl Arrivals {
                 _ => {}
             }
         }
-        for (record, _) in &block.outcomes.late {
+        for (record, receipt) in &block.outcomes.late {
+            // A transaction's leg between two customers is late too, but has never left this chain.
             if sent.contains(&key(record))
-                && answered.contains(record.id_bytes())
                 && let Ok(payment) = record.parse()
-                && Search::new(reader, payment.id, is_wanted).was_pending(
-                    record,
-                    window,
-                    block.header.height,
-                )?
+                && (matches!(receipt.link(), Some(Link::PartOf(_) | Link::ReversalIn(_)))
+                    || answered.contains(record.id_bytes())
+                        && Search::new(reader, payment.id, is_wanted).was_pending(
+                            record,
+                            window,
+                            block.header.height,
+                        )?)
             {
                 sent.remove(&key(record));
             }
@@ -105,7 +107,13 @@ mod tests {
             header: block.header.clone(),
             certificate: Certificate::new(Vec::new()),
         });
-        Arrivals::of(&replica_with(&stored), WINDOW, &block, &|| true).unwrap().contains(&record)
+        let is_in = |block: &Block| {
+            Arrivals::of(&replica_with(&stored), WINDOW, block, &|| true).unwrap().contains(&record)
+        };
+        let mut with_leg = block.clone();
+        with_leg.outcomes.late[0].1.detail = Link::PartOf(id.leg(1)).to_detail();
+        assert!(!is_in(&with_leg), "a leg of a transaction never arrives");
+        is_in(&block)
     }
 
     #[test]
