@@ -2,8 +2,12 @@
 //! value returns the same bytes.
 
 use tributary_chain::charter::{Adoption, CharterChange, Member, MemberKeys, Requirements};
+use tributary_chain::credit::{ChangeCredit, CreditChange, CreditTerms};
 use tributary_chain::epoch::{CertifiedBlock, EpochStart, EpochStep};
 use tributary_chain::resolution::{Ballot, Resolution};
+use tributary_chain::terms::{
+    Escrow, EscrowHold, Funding, PaymentTerms, Purpose, Terms, TransactionLeg, TransactionTerms,
+};
 use tributary_chain::trust::{Assignment, Auditor, CaCertificate};
 use tributary_chain::{
     Action, Batch, Body, Certificate, Delivery, Header, Message, Operation, ValidatorSet,
@@ -48,6 +52,10 @@ pub(crate) fn bodies() -> Vec<Vec<u8>> {
 /// A batch with a valid signature of the samples' institution must be one of the samples.
 pub(crate) fn batch(bytes: &[u8]) {
     let Some(batch) = one_encoding::<Batch>(bytes) else { return };
+    for transaction in batch.terms.iter().filter_map(|it| it.terms.purpose.transaction()) {
+        let has_record = transaction.submitted() < transaction.legs.len();
+        assert!(transaction.check().is_err() || has_record, "a transaction without a record");
+    }
     if batch.institution == crate::samples::BANK && batch.is_signed(&WORLD.genesis.hash()) {
         let known = WORLD.genesis.institutions[0].keys.contains(&batch.key);
         assert!(!known || sampled_batches().any(|sample| *sample == batch), "a forged batch");
@@ -59,7 +67,7 @@ fn sampled_batches() -> impl Iterator<Item = &'static Batch> {
 }
 
 pub(crate) fn batches() -> Vec<Vec<u8>> {
-    [encoded(sampled_batches()), vec![batch_with_ballot().to_bytes()]].concat()
+    [encoded(sampled_batches()), encoded(&[batch_with_ballot(), batch_with_transaction()])].concat()
 }
 
 /// The samples' cluster has no charter, so no list is valid.
@@ -101,6 +109,29 @@ fn batch_with_ballot() -> Batch {
     let mut batch = Batch::empty(chain, crate::samples::BANK);
     batch.operations.extend(first.map(|first| Operation { id: first.id, action }));
     batch.signed(&genesis.hash(), &key)
+}
+
+/// It also has an escrow and a credit line.
+fn batch_with_transaction() -> Batch {
+    let records = sampled_batches().flat_map(|batch| &batch.payments);
+    let mut payments = records.filter_map(|record| record.parse().ok());
+    let paid = payments.find(|it| it.debit.is_user() && it.credit.is_merchant()).expect("a sale");
+    let (payer, payee, amount) = (paid.debit, paid.credit, paid.amount);
+    let (label, key) = ("fare".parse().expect("a name"), SigningKey::from_seed([9; 32]));
+    let legs = [Funding::Balance, Funding::Credit, Funding::Hold(paid.id)]
+        .map(|funding| TransactionLeg { label, payer, payee, amount, funding });
+    let transaction = TransactionTerms { account: payer, legs: legs.into(), reversal: None };
+    let hold = EscrowHold { duration_ms: 1, escrow: Escrow::new(1, vec![key.public()], None) };
+    let purposes = [Purpose::Transaction(Box::new(transaction)), Purpose::Escrow(Box::new(hold))];
+    let mut batch = Batch::empty(crate::samples::ONE, crate::samples::BANK);
+    for (payment, purpose) in (0..).zip(purposes) {
+        batch.payments.push(PaymentRecord::from(&paid));
+        batch.terms.push(PaymentTerms { payment, terms: Terms::new(None, purpose) });
+    }
+    let change = CreditChange::Set(CreditTerms { lender: payee, limit: amount });
+    let action = Action::ChangeCredit(ChangeCredit { account: payer, change });
+    batch.operations.push(Operation { id: paid.id, action });
+    batch.signed(&WORLD.genesis.hash(), &key)
 }
 
 /// If a chain accepts messages of a delivery, or a relay finds it certified, a quorum must have

@@ -15,6 +15,7 @@ pub mod body;
 pub mod certificate;
 pub mod channel;
 pub mod consensus;
+pub mod credit;
 pub mod engine;
 pub mod epoch;
 pub mod evidence;

@@ -11,6 +11,7 @@ use tributary_types::{
     InstitutionId, PaymentId, PublicKey, Reader, canonical, canonical_enum,
 };
 
+use crate::credit::ChangeCredit;
 use crate::features::charter::CharterChange;
 use crate::features::charter::resolution::Ballot;
 use crate::features::clearing::{AgentOrder, AgentStep, ClearingChange};
@@ -18,7 +19,7 @@ use crate::features::compliance::ComplianceChange;
 use crate::features::compliance::policy::profile::ProfileChange;
 use crate::features::compliance::regulator::SignedOrder;
 use crate::features::records::{AddDocument, AnswerDocument};
-use crate::placement::PlaceAccount;
+use crate::placement::{PlaceAccount, ReserveName};
 use crate::set_rules::{SetRules, SetSettlement};
 use crate::shape::ShapeChange;
 use crate::signers::{SignersChange, SignersOrder};
@@ -119,6 +120,10 @@ pub enum Action {
     /// HF chain: a member states which node has each validator's key. A removal with that member as
     /// the successor is checked against this.
     StateNodes(Vec<(PublicKey, PeerName)>),
+    /// The account's chain: sets a credit line, or writes off a debt.
+    ChangeCredit(ChangeCredit),
+    /// User chain: reserves a name for an account in a chosen slot.
+    ReserveName(ReserveName),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -144,6 +149,8 @@ canonical_enum!(Action, "action", {
     21 => ChangeTopology(Box<TopologyChange>),
     22 => SetSettlement(SetSettlement),
     23 => StateNodes(Vec<(PublicKey, PeerName)>),
+    24 => ChangeCredit(ChangeCredit),
+    25 => ReserveName(ReserveName),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -202,6 +209,9 @@ impl Action {
         let (first_rules, target, effect) = match self {
             Self::OpenAccount(open) => (1, User(open.account), OpensUser(open)),
             Self::PlaceAccount(place) => (7, User(place.open.account), OpensUser(&place.open)),
+            Self::ReserveName(reserve) => (9, User(reserve.open.account), Other),
+            Self::ChangeCredit(it) if it.account.is_user() => (9, User(it.account), Other),
+            Self::ChangeCredit(it) => (9, Merchant(it.account), Other),
             Self::SetAccountStatus(set) => (1, User(set.account), Other),
             Self::OpenMerchant(open) => (1, Merchant(open.account), AllowsPayments),
             Self::SetMerchantStatus(set) => match set.status {

@@ -65,6 +65,16 @@ pub struct PlaceAccount {
 
 canonical!(PlaceAccount { open: OpenAccount, purpose: Option<AccountName>, is_reserved: bool });
 
+/// Replaces the first step of [`PlaceAccount`] for an account that is to be in a chosen slot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReserveName {
+    /// It has the usual id of the name.
+    pub open: OpenAccount,
+    pub slot: Slot,
+}
+
+canonical!(ReserveName { open: OpenAccount, slot: Slot });
+
 impl Placement {
     #[must_use]
     pub fn is_well_formed(&self) -> bool {

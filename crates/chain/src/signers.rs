@@ -104,7 +104,7 @@ canonical!(KeyReset { signers: Signers, document: DocumentFingerprint });
 /// Why these keys cannot be the signers of an account.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SignersError {
-    #[error("an account has 1 to {SIGNERS_MAX} signers, not {0}")]
+    #[error("there must be 1 to {SIGNERS_MAX} signers, not {0}")]
     Count(usize),
     #[error("the threshold must be from 1 to {most}, not {found}")]
     Threshold { most: usize, found: u16 },
@@ -161,6 +161,13 @@ impl Signers {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether enough of these keys are among the approvers. Each counts once.
+    #[must_use]
+    pub fn are_met_by(&self, approvers: &[PublicKey]) -> bool {
+        let approving = self.keys.iter().filter(|key| approvers.contains(key));
+        approving.count() >= usize::from(self.threshold)
     }
 
     /// Checks that `needed` of these keys have signed `message`.

@@ -5,8 +5,10 @@
 
 mod content;
 mod encoding;
+mod escrow;
 pub(crate) mod list;
 mod summary;
+mod transaction;
 
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
@@ -16,8 +18,13 @@ use tributary_types::{
 };
 
 pub use self::content::contents;
+pub use self::escrow::{Escrow, EscrowHold};
 pub use self::list::TermsOfAll;
 pub use self::summary::TermsSummary;
+pub use self::transaction::{
+    Funding, Reversal, ReversedLeg, TRANSACTION_LEGS_MAX, TransactionError, TransactionLeg,
+    TransactionTerms,
+};
 use crate::certificate::Certificate;
 pub use crate::features::exchange::path::{
     ExchangeRefund, ExchangeTerms, ProvedExchange, QUOTES_MAX, by_accounts, end_to_end,
@@ -41,8 +48,8 @@ pub struct Terms {
     pub joint_signature: Option<Box<JointSignature>>,
     /// The most that the payer agrees to pay in fees, from version 8 on.
     pub fee_max: Option<Amount>,
-    /// The signatures over [`approval_message`] that a policy demands, from version 8 on. They are
-    /// not part of [`Terms::content`].
+    /// The signatures over [`approval_message`] that a policy or an escrow demands, from version 8 on.
+    /// They are not part of [`Terms::content`].
     pub approval: Option<Box<JointSignature>>,
     /// Cancels the payment instead of making it, from version 9 on. The value is the number of the
     /// outcome code for which the sender gave up, or 0. It is not part of [`Terms::content`].
@@ -92,6 +99,10 @@ pub enum Purpose {
     SplitCapture(Box<SplitCapture>),
     /// It is one leg of a path through dealers, all or none, from protocol version 8 on.
     Exchange(Box<ExchangeTerms>),
+    /// It is the submitted leg of a transaction, from protocol version 9 on.
+    Transaction(Box<TransactionTerms>),
+    /// A hold whose capture or void needs named keys, from protocol version 9 on.
+    Escrow(Box<EscrowHold>),
 }
 
 /// The payment's record pays the hold's merchant. All amounts together come out of the hold.
@@ -188,6 +199,8 @@ impl Purpose {
             | Self::Hold { .. }
             | Self::Capture(_)
             | Self::Void(_)
+            | Self::Transaction(_)
+            | Self::Escrow(_)
             | Self::Exchange(_) => &[],
         }
     }
@@ -202,6 +215,8 @@ impl Purpose {
             | Self::Refund(_)
             | Self::Hold { .. }
             | Self::Split(_)
+            | Self::Transaction(_)
+            | Self::Escrow(_)
             | Self::Exchange(_) => None,
         }
     }
@@ -214,6 +229,35 @@ impl Purpose {
     #[must_use]
     pub const fn exchange(&self) -> Option<&ExchangeTerms> {
         if let Self::Exchange(exchange) = self { Some(exchange) } else { None }
+    }
+
+    #[must_use]
+    pub const fn transaction(&self) -> Option<&TransactionTerms> {
+        if let Self::Transaction(transaction) = self { Some(transaction) } else { None }
+    }
+
+    #[must_use]
+    pub fn reversal(&self) -> Option<&Reversal> {
+        self.transaction()?.reversal.as_deref()
+    }
+
+    /// The duration of the hold that it places, in escrow or not.
+    #[must_use]
+    pub const fn hold_ms(&self) -> Option<u64> {
+        match self {
+            Self::Hold { duration_ms } => Some(*duration_ms),
+            Self::Escrow(hold) => Some(hold.duration_ms),
+            _ => None,
+        }
+    }
+
+    #[must_use]
+    pub const fn escrow(&self) -> Option<&Escrow> {
+        if let Self::Escrow(hold) = self { Some(&hold.escrow) } else { None }
+    }
+
+    const fn needs_version_9(&self) -> bool {
+        matches!(self, Self::Transaction(_) | Self::Escrow(_))
     }
 
     /// The `redeem` that it names. A payment of kind `issue` returns that, and a `redeem` books it again.
@@ -264,7 +308,13 @@ impl Terms {
             || self.joint_signature.is_some()
             || self.purpose.is_split_capture()
             || self.purpose.exchange().is_some()
+            || self.purpose.needs_version_9()
             || self.are_for_policies()
+    }
+
+    #[must_use]
+    pub const fn need_version_9(&self) -> bool {
+        self.cancellation.is_some() || self.purpose.needs_version_9()
     }
 
     #[must_use]
@@ -277,22 +327,32 @@ impl Terms {
     #[inline]
     #[must_use]
     pub fn further_legs(&self) -> usize {
-        self.purpose.exchange().map_or(self.purpose.legs().len(), |it| it.quotes.len())
+        match &self.purpose {
+            Purpose::Exchange(exchange) => exchange.quotes.len(),
+            Purpose::Transaction(transaction) => transaction.further_legs(),
+            other => other.legs().len(),
+        }
     }
 
-    /// The payment with these terms, then its further legs.
+    /// The payment with these terms, then its further legs. Loans are not among them.
     pub fn all_legs(&self, payment: &Payment) -> impl Iterator<Item = Payment> {
         let exchange =
             self.purpose.exchange().and_then(|it| it.legs(payment.id, payment.reference));
-        let further = exchange.into_iter().flatten().filter(|leg| leg.id != payment.id);
+        let transaction = (self.purpose.transaction())
+            .map(|it| it.payments(payment.id, payment.asset, payment.reference));
+        let all = exchange.into_iter().flatten().chain(transaction.into_iter().flatten());
+        let further = all.filter(|leg| leg.id != payment.id);
         legs(payment, self.purpose.legs()).chain(further)
     }
 
     /// The first payer and the last payee, which scope the idempotency key. They differ from the
-    /// record's accounts only for an exchange.
+    /// record's accounts only for an exchange, and for a transaction, where both are its `account`.
     #[inline]
     #[must_use]
     pub fn parties(&self, payment: &Payment) -> (AccountId, AccountId) {
+        if let Some(transaction) = self.purpose.transaction() {
+            return (transaction.account, transaction.account);
+        }
         let of_record = (payment.debit, payment.credit);
         let fits = |(payer, payee): &(AccountId, AccountId)| {
             if payer.is_user() {
@@ -334,15 +394,17 @@ impl Terms {
                 Purpose::SplitCapture(it) => u32::BYTES_MIN + it.legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
                 Purpose::Exchange(exchange) => exchange.to_bytes().len(),
+                Purpose::Transaction(transaction) => transaction.bytes_max(),
+                Purpose::Escrow(hold) => hold.to_bytes().len(),
                 Purpose::Plain | Purpose::Hold { .. } | Purpose::Capture(_) | Purpose::Void(_) => 0,
             }
     }
 
-    /// The payment, hold, split or exchange to which the receipt links. `id` is this payment's.
+    /// What the receipt links to. `id` is this payment's.
     #[must_use]
     pub fn link(&self, id: PaymentId) -> Option<Link> {
         match &self.purpose {
-            Purpose::Plain | Purpose::Hold { .. } | Purpose::Void(_) => None,
+            Purpose::Plain | Purpose::Hold { .. } | Purpose::Escrow(_) | Purpose::Void(_) => None,
             Purpose::Refund(refund) => {
                 let named = PaymentId::from_bytes(*refund.original.record.id_bytes()).ok()?;
                 let is_correction = self.purpose.corrected().is_some();
@@ -352,6 +414,8 @@ impl Terms {
             Purpose::SplitCapture(capture) => Some(Link::CaptureOf(capture.hold)),
             Purpose::Split(_) => Some(Link::LegOf(id)),
             Purpose::Exchange(_) => Some(Link::ExchangeOf(id)),
+            Purpose::Transaction(it) if it.reversal.is_some() => Some(Link::ReversalIn(id)),
+            Purpose::Transaction(_) => Some(Link::PartOf(id)),
         }
     }
 }

@@ -31,6 +31,14 @@ pub enum Link {
     ExchangeOf(PaymentId),
     /// An `issue` returns this `redeem`, or a `redeem` books it again after a restore has lost it.
     CorrectionOf(PaymentId),
+    /// It is a leg of the transaction that was submitted under this id.
+    PartOf(PaymentId),
+    /// It is a leg of this reversal, whose terms name the original.
+    ReversalIn(PaymentId),
+    /// It is a loan for this transaction. A loan for a proxy's claim names itself.
+    Loan(PaymentId),
+    /// It repays a debt, and names itself.
+    Repayment(PaymentId),
 }
 
 /// Which outcome of a leg of an exchange a receipt is. A leg that comes back has a refusal, and so no link.
@@ -66,6 +74,10 @@ impl Link {
             Self::SeizedBy(id) => detail(5, id),
             Self::ExchangeOf(id) => ExchangeStep::Accepted.to_detail(id),
             Self::CorrectionOf(id) => detail(10, id),
+            Self::PartOf(id) => detail(11, id),
+            Self::ReversalIn(id) => detail(12, id),
+            Self::Loan(id) => detail(13, id),
+            Self::Repayment(id) => detail(14, id),
         }
     }
 }
@@ -92,6 +104,10 @@ impl Receipt {
             5 => Some(Link::SeizedBy(id)),
             6..=9 => Some(Link::ExchangeOf(id)),
             10 => Some(Link::CorrectionOf(id)),
+            11 => Some(Link::PartOf(id)),
+            12 => Some(Link::ReversalIn(id)),
+            13 => Some(Link::Loan(id)),
+            14 => Some(Link::Repayment(id)),
             _ => None,
         }
     }
@@ -106,12 +122,14 @@ impl Receipt {
         step.filter(|_| self.link().is_some())
     }
 
-    /// Whether the chain has made the payment with this id while it executed another item: a further leg of a
-    /// split or an exchange, a fee or a seizure. Its outcome is listed as late, but it is the payment's first.
+    /// Whether the chain itself has made the payment with this id: a further leg, a fee, a seizure, a loan or a
+    /// repayment. Its outcome is listed as late, but it is the payment's first.
     #[must_use]
     pub fn is_added_leg(&self, id: PaymentId) -> bool {
         match self.link() {
-            Some(Link::LegOf(item) | Link::FeeOf(item) | Link::SeizedBy(item)) => item != id,
+            Some(Link::LegOf(item) | Link::FeeOf(item) | Link::SeizedBy(item))
+            | Some(Link::PartOf(item) | Link::ReversalIn(item)) => item != id,
+            Some(Link::Loan(_) | Link::Repayment(_)) => true,
             Some(Link::ExchangeOf(item)) => {
                 item != id && self.exchange_step() == Some(ExchangeStep::Accepted)
             }

@@ -250,9 +250,10 @@ outcome_codes! {
     /// the payee gives `credit_account_frozen` instead.
     PolicyRefused = 140, "policy_refused", Refused, rules 8,
         "a limit or rule of the payer's account does not allow it";
-    /// A rule of a policy demands an approval, and too few of its signers have given a valid one.
+    /// A rule of a policy or an escrow demands an approval, and too few of its signers have given a valid one.
+    /// Or a capture lacks the document that its escrow names.
     ApprovalMissing = 141, "approval_missing", NotAccepted(Invalid), rules 8,
-        "it needs an approval by the signers that a rule names";
+        "it needs an approval by the signers that a rule or an escrow names";
     /// The fees are above the maximum in the payment's terms. Without a maximum, an account with an owner's key
     /// or signers pays no fee. The detail is the sum of the fees.
     FeeAboveMaximum = 142, "fee_above_maximum", NotAccepted(Invalid), rules 8,

@@ -1,9 +1,12 @@
 //! The canonical bytes of terms.
 
-use tributary_types::PaymentId;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
+use tributary_types::{AccountId, PaymentId};
 
-use super::{CallerKey, Leg, Purpose, SPLIT_LEGS_MAX, SplitCapture, Terms};
+use super::{
+    CallerKey, Funding, Leg, ProvedPayment, Purpose, Reversal, SPLIT_LEGS_MAX, SplitCapture,
+    TRANSACTION_LEGS_MAX, Terms, TransactionLeg, TransactionTerms,
+};
 
 const NO_KEY: u8 = 0;
 pub(super) const KEY: u8 = 1;
@@ -92,6 +95,8 @@ const VOID: u8 = 4;
 const SPLIT: u8 = 5;
 const SPLIT_CAPTURE: u8 = 6;
 const EXCHANGE: u8 = 7;
+const TRANSACTION: u8 = 8;
+const ESCROW: u8 = 9;
 
 impl Purpose {
     /// Of a refunded payment it has only the records, because a repetition may bring another proof.
@@ -106,6 +111,7 @@ impl Purpose {
                     .map(|it| (it.refunded_before, (it.original.first, it.original.last.record)))
                     .encode(out);
             }
+            Self::Transaction(transaction) => transaction.encode_without_proof(out),
             _ => self.encode(out),
         }
     }
@@ -122,6 +128,8 @@ impl Encode for Purpose {
             Self::Void(hold) => (VOID, hold),
             Self::Split(legs) => (SPLIT, legs),
             Self::Exchange(exchange) => (EXCHANGE, exchange),
+            Self::Transaction(transaction) => (TRANSACTION, transaction),
+            Self::Escrow(hold) => (ESCROW, hold),
             Self::SplitCapture(capture) => {
                 (SPLIT_CAPTURE, capture.hold).encode(out);
                 return capture.legs.encode(out);
@@ -144,6 +152,8 @@ impl Decode for Purpose {
             VOID => Self::Void(PaymentId::decode(reader)?),
             SPLIT => Self::Split(decode_legs(reader)?),
             EXCHANGE => Self::Exchange(Box::decode(reader)?),
+            TRANSACTION => Self::Transaction(Box::decode(reader)?),
+            ESCROW => Self::Escrow(Box::decode(reader)?),
             SPLIT_CAPTURE => {
                 let hold = PaymentId::decode(reader)?;
                 Self::SplitCapture(Box::new(SplitCapture { hold, legs: decode_legs(reader)? }))
@@ -155,4 +165,81 @@ impl Decode for Purpose {
 
 fn decode_legs(reader: &mut Reader<'_>) -> Result<Vec<Leg>, DecodeError> {
     decode_list(reader, "further legs", SPLIT_LEGS_MAX - 1)
+}
+
+// Not inlined, because every payment with a key runs through their callers.
+impl TransactionTerms {
+    #[inline(never)]
+    fn encode_without_proof(&self, out: &mut Vec<u8>) {
+        (TRANSACTION, self.account).encode(out);
+        self.legs.encode(out);
+        let named: Option<Vec<_>> = self.reversal.as_ref().map(|reversal| {
+            reversal.originals.iter().map(|it| (it.record, it.refunded_before)).collect()
+        });
+        named.encode(out);
+    }
+
+    #[inline(never)]
+    pub(super) fn bytes_max(&self) -> usize {
+        Self::BYTES_MIN
+            + self.legs.len() * (TransactionLeg::BYTES_MIN + PaymentId::BYTES_MIN)
+            + self.reversal.as_ref().map_or(0, |it| it.to_bytes().len())
+    }
+}
+
+impl Encode for TransactionTerms {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.account.encode(out);
+        self.legs.encode(out);
+        self.reversal.encode(out);
+    }
+}
+
+impl Decode for TransactionTerms {
+    const BYTES_MIN: usize = AccountId::BYTES_MIN + u32::BYTES_MIN + 1;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let account = AccountId::decode(reader)?;
+        let legs = decode_list(reader, "legs", TRANSACTION_LEGS_MAX)?;
+        Ok(Self { account, legs, reversal: Decode::decode(reader)? })
+    }
+}
+
+impl Encode for Reversal {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.anchor.encode(out);
+        self.originals.encode(out);
+    }
+}
+
+impl Decode for Reversal {
+    const BYTES_MIN: usize = ProvedPayment::BYTES_MIN + u32::BYTES_MIN;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let anchor = ProvedPayment::decode(reader)?;
+        Ok(Self { anchor, originals: decode_list(reader, "reversed legs", TRANSACTION_LEGS_MAX)? })
+    }
+}
+
+impl Encode for Funding {
+    fn encode(&self, out: &mut Vec<u8>) {
+        match *self {
+            Self::Balance => out.push(0),
+            Self::Credit => out.push(1),
+            Self::Hold(hold) => (2_u8, hold).encode(out),
+        }
+    }
+}
+
+impl Decode for Funding {
+    const BYTES_MIN: usize = 1;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        match u8::decode(reader)? {
+            0 => Ok(Self::Balance),
+            1 => Ok(Self::Credit),
+            2 => PaymentId::decode(reader).map(Self::Hold),
+            other => Err(DecodeError::Invalid { what: "funding", value: other.into() }),
+        }
+    }
 }

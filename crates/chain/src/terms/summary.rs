@@ -23,7 +23,7 @@ impl TermsSummary {
         for PaymentTerms { payment, terms } in list {
             summary.bytes_max += terms.bytes_max();
             summary.further_legs += terms.further_legs();
-            if terms.cancellation.is_some() {
+            if terms.need_version_9() {
                 summary.needed_version = summary.needed_version.max(9);
             } else if terms.need_version_8() {
                 summary.needed_version = summary.needed_version.max(8);

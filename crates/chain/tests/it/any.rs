@@ -14,7 +14,7 @@ use tributary_chain::quote::{Quote, QuoteSide, SignedQuote};
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::signers::{JointSignature, KeySignature};
 use tributary_chain::terms::{
-    CallerKey, ExchangeRefund, ExchangeTerms, Leg, PaymentTerms, ProvedExchange, ProvedPayment,
+    CallerKey, Escrow, EscrowHold, ExchangeRefund, ExchangeTerms, Leg, PaymentTerms, ProvedExchange, ProvedPayment,
     Purpose, QUOTES_MAX, RefundTerms, Terms,
 };
 use tributary_chain::{
@@ -107,7 +107,7 @@ pub fn action() -> impl Strategy<Value = Action> {
         registry_change().prop_map(Action::Register),
         record_action(),
         any::<u64>().prop_map(crate::sample::set_settlement),
-        Just(crate::sample::stated_nodes()),
+        prop::sample::select(crate::sample::actions_of_version_9()),
         Just(crate::sample::topology_change()),
         prop::sample::select(crate::sample::compliance_actions()),
     ]
@@ -157,6 +157,19 @@ fn exchange() -> BoxedStrategy<ExchangeTerms> {
         .boxed()
 }
 
+fn purpose_of_version_9() -> BoxedStrategy<Purpose> {
+    let keys = prop::collection::vec(public_key(), 0..3);
+    let escrow = (any::<(u64, u16)>(), keys, prop::option::of(document())).prop_map(
+        |((duration_ms, threshold), keys, document)| {
+            let escrow = Escrow::new(threshold, keys, document);
+            Purpose::Escrow(Box::new(EscrowHold { duration_ms, escrow }))
+        },
+    );
+    let samples = vec![crate::transaction::ride(), crate::transaction::reversal()];
+    let transaction = prop::sample::select(samples).prop_map(|it| Purpose::Transaction(Box::new(it)));
+    prop_oneof![escrow, transaction].boxed()
+}
+
 fn terms() -> BoxedStrategy<Terms> {
     let key = any::<(u128, u64, Option<u128>)>();
     let key = key.prop_map(|(hash, keep_ms, alias)| CallerKey { hash, keep_ms, alias });
@@ -167,6 +180,7 @@ fn terms() -> BoxedStrategy<Terms> {
         });
     let purpose = prop_oneof![
         Just(Purpose::Plain),
+        purpose_of_version_9(),
         refund.prop_map(Purpose::Refund),
         exchange().prop_map(|it| Purpose::Exchange(Box::new(it))),
         any::<u64>().prop_map(|duration_ms| Purpose::Hold { duration_ms }),

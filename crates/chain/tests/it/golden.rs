@@ -10,6 +10,7 @@ use tributary_chain::certificate::Vote;
 use tributary_chain::channel::message_hash;
 use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::consensus::{RoundProposal, RoundVote, Signable, Signed, VoteKind, VoteScope};
+use tributary_chain::credit::CreditChange;
 use tributary_chain::engine::{EngineKind, ProposerTerm};
 use tributary_chain::evidence::{DoubleSignature, Pair, SignedPair};
 use tributary_chain::operation::RegistryChange;
@@ -18,7 +19,7 @@ use tributary_chain::regulator::Measure;
 use tributary_chain::signers::{JointSignature, KeySignature, joint_message};
 use tributary_chain::succession::{Succession, ValidatorOrder, ValidatorStep};
 use tributary_chain::terms::approval_message;
-use tributary_chain::terms::{ExchangeTerms, Purpose, Terms};
+use tributary_chain::terms::{Escrow, EscrowHold, ExchangeTerms, Purpose, Terms};
 use tributary_chain::{
     Action, Body, Certificate, ClockReport, Delivery, Header, Inbox, MerklePath, Message,
 };
@@ -26,13 +27,13 @@ use tributary_types::codec::{Decode, Encode, decode_exact};
 use tributary_types::{BlockHeight, ChainId, Domain, Hash, TimeMs};
 
 use crate::network::{DESTINATION, Receiver, SEEDS, SOURCE, Sender, messages};
-use crate::{cluster, sample, signing_key, validator_set};
+use crate::{cluster, sample, signing_key, transaction, validator_set};
 
 const GOLDEN: &str = include_str!("golden.txt");
 /// Hexadecimal digits on one line of the file.
 const LINE_DIGITS: usize = 96;
 
-fn header() -> Header {
+pub fn header() -> Header {
     let root = |text: &str| Domain::State.hash(text.as_bytes());
     Header {
         chain: ChainId::new(1),
@@ -165,6 +166,11 @@ fn action_name(action: &Action) -> &'static str {
         Action::ChangeSigners(_) => "action change signers",
         Action::ChangeShape(_) => "action change shape",
         Action::PlaceAccount(_) => "action place account",
+        Action::ReserveName(_) => "action reserve name",
+        Action::ChangeCredit(credit) => match credit.change {
+            CreditChange::Set(_) => "action set credit",
+            CreditChange::WriteOff(_) => "action write off",
+        },
         Action::ChangeProfile(_) => "action change profile",
         Action::ChangeCompliance(change) => match **change {
             ComplianceChange::Publish(_) => "action publish policy",
@@ -225,6 +231,19 @@ fn exchange_terms() -> Terms {
     Terms::new(None, Purpose::Exchange(Box::new(ExchangeTerms { quotes, refund: None })))
 }
 
+fn terms_of_version_9() -> [(&'static str, Vec<u8>); 5] {
+    let [ride, reversal] = [transaction::ride(), transaction::reversal()].map(transaction::terms);
+    let escrow = Escrow::new(1, vec![signing_key(1).public()], Some(sample::DOCUMENT));
+    let hold = Purpose::Escrow(Box::new(EscrowHold { duration_ms: 9, escrow }));
+    [
+        ("terms of a transaction", ride.to_bytes()),
+        ("content of a transaction", ride.content(&sample::record(1)).to_bytes()),
+        ("terms of a reversal", reversal.to_bytes()),
+        ("content of a reversal", reversal.content(&sample::record(1)).to_bytes()),
+        ("terms of an escrow", Terms::new(None, hold).to_bytes()),
+    ]
+}
+
 fn values() -> BTreeMap<&'static str, Vec<u8>> {
     let path = MerklePath { index: 5, siblings: vec![Hash::ZERO, cluster()] };
     let next = validator_set(1, &[1, 2]);
@@ -269,6 +288,7 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("statement hash", sample::statement().hash().to_bytes()),
     ]);
     values.extend(values_of_bft());
+    values.extend(terms_of_version_9());
     values.insert("terms of an exchange", exchange_terms().to_bytes());
     values.insert("terms with a maximum fee and an approval", approved_terms().to_bytes());
     let actions = [sample::actions(), sample::compliance_actions()].concat();

@@ -24,6 +24,7 @@ mod merkle;
 mod message;
 mod network;
 mod sample;
+mod transaction;
 
 use tributary_chain::ValidatorSet;
 use tributary_types::{Domain, Hash, SigningKey};

@@ -6,12 +6,13 @@ use tributary_chain::clearing::{
     AgentOrder, AgentStep, Backing, ClearingChange, Wire, WirePurpose,
 };
 use tributary_chain::compliance::{ComplianceChange, InstitutionQuota, QuotaChange};
+use tributary_chain::credit::{ChangeCredit, CreditChange, CreditTerms, WriteOff};
 use tributary_chain::message::{Fund, FundRequest, MerchantNotice, Transfer, TransferOutcome};
 use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
-use tributary_chain::placement::PlaceAccount;
+use tributary_chain::placement::{PlaceAccount, ReserveName};
 use tributary_chain::policy::profile::ProfileChange;
 use tributary_chain::policy::release::{Canary, Release, Scope};
 use tributary_chain::policy::rule::{Conditions, Consequence, FeeRate, Rule, Tested};
@@ -93,6 +94,7 @@ pub fn registry_changes() -> Vec<RegistryChange> {
 /// One of every variant of [`Action`], in order of their tags.
 pub fn actions() -> Vec<Action> {
     let owner = Some(signing_key(50).public());
+    let (amount, written_off_before) = (Amount::new(500), Amount::new(7));
     vec![
         Action::OpenAccount(OpenAccount { account: user(), asset: ASSET, owner }),
         Action::SetAccountStatus(SetStatus { account: user(), status: AccountStatus::Frozen }),
@@ -137,14 +139,28 @@ pub fn actions() -> Vec<Action> {
         topology_change(),
         stated_nodes(),
         set_settlement(2_000),
+        change_credit(CreditChange::Set(CreditTerms { lender: merchant(), limit: amount })),
+        change_credit(CreditChange::WriteOff(WriteOff { amount, written_off_before })),
+        Action::ReserveName(ReserveName {
+            open: OpenAccount { account: user(), asset: ASSET, owner },
+            slot: Slot::new(43).unwrap(),
+        }),
     ]
+}
+
+pub fn actions_of_version_9() -> Vec<Action> {
+    actions().into_iter().filter(|it| it.first_rules() == 9).collect()
+}
+
+fn change_credit(change: CreditChange) -> Action {
+    Action::ChangeCredit(ChangeCredit { account: user(), change })
 }
 
 pub fn set_settlement(interval_ms: u64) -> Action {
     Action::SetSettlement(SetSettlement { chain: ChainId::new(2), interval_ms })
 }
 
-pub fn stated_nodes() -> Action {
+fn stated_nodes() -> Action {
     Action::StateNodes(vec![(signing_key(1).public(), "delta-shard".parse().unwrap())])
 }
 

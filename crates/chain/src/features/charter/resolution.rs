@@ -112,6 +112,8 @@ impl AdminAction {
             | Action::ChangeProfile(_)
             | Action::Enforce(_)
             | Action::PlaceAccount(_)
+            | Action::ReserveName(_)
+            | Action::ChangeCredit(_)
             | Action::SetAccountStatus(_)
             | Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
