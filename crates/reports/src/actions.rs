@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tributary_client::{
-    Amount, AskError, Client, HoldReport, Key, Leg, LookupError, OutcomeCode, PaymentId,
+    Amount, AskError, Client, Escrow, HoldReport, Key, Leg, LookupError, OutcomeCode, PaymentId,
     Refundable, Request, ResultWithCause, SPLIT_LEGS_MAX,
 };
 
@@ -22,6 +22,7 @@ pub const FLOAT_PAUSE: Duration = Duration::from_millis(200);
 
 /// Submits one request, and retries it for `float_wait` while its chain fetches a float.
 /// A retry waits for its answer until `deadline`, but at least for `retry_time_min`.
+/// A transaction can need a recall or a loan, so it is retried until `deadline`.
 pub async fn submit(
     client: &Client,
     request: &Request,
@@ -29,6 +30,11 @@ pub async fn submit(
     float_wait: Duration,
     retry_time_min: Duration,
 ) -> ResultWithCause {
+    if request.terms().purpose.transaction().is_some() {
+        let left = deadline.saturating_duration_since(Instant::now());
+        let client = client.with_deadline(left.max(retry_time_min));
+        return Box::pin(client.submit_transaction(request)).await;
+    }
     let (mut client, end) = (client.clone(), deadline.min(Instant::now() + float_wait));
     let mut may_execute = None;
     loop {
@@ -89,4 +95,14 @@ pub async fn prepare_capture(
         None => client.rest_to_capture(&hold.payment, rest.unwrap_or_default(), key, id).await?,
     };
     Ok(Request::capture_with_legs(&hold.payment, amount, legs))
+}
+
+/// What a capture or void of an escrow needs, for people.
+pub fn escrow_words(escrow: &Escrow) -> String {
+    let keys: Vec<_> = escrow.signers.keys.iter().map(ToString::to_string).collect();
+    let signers = format!("{} of these keys: {}", escrow.signers.threshold, keys.join(", "));
+    match &escrow.document {
+        Some(document) => format!("{signers}; a capture also needs the document {document}"),
+        None => signers,
+    }
 }

@@ -13,7 +13,7 @@ mod stores;
 pub use actions::{currencies, outcome, withdrawals};
 pub use compat::display_names;
 pub use compat::{payment_type, totals_lines};
-pub use features::compliance::blocked::Blocked;
+pub use features::compliance::blocked::{Blocked, CreditSummary};
 pub use features::compliance::policy;
 pub use features::messages::payees;
 pub use features::{charter, clearing, iso20022};
@@ -23,7 +23,8 @@ pub use show::labels::{ISSUER, Labels, read_customer_names};
 pub use show::line::{Line, OtherEnd};
 pub use show::present::PresentPayment;
 pub use show::words::{
-    PaymentWords, Term, currency, is_returned_leg, movement_word, party_word, sum_lines, word,
+    PaymentWords, Term, currency, gross_and_fee, is_returned_leg, movement_word, party_word,
+    role_word, sum_lines, word,
 };
 pub use show::{statement, times};
 pub use status::{progress, routers, validators};

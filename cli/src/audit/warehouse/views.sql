@@ -73,6 +73,42 @@ FROM (
 LEFT JOIN currencies s ON s.asset = e.sent_asset
 LEFT JOIN currencies r ON r.asset = e.received_asset;
 
+-- Their links are in `detail`: an id whose 13th digit, the UUID's version, is the kind of link.
+CREATE OR REPLACE VIEW transaction_legs AS
+SELECT o.date, o.time,
+    CASE WHEN o.role IN ('leg', 'reversal') OR o.named <> o.id THEN o.named END AS "transaction",
+    o.id, o.role, o.debit AS payer, o.credit AS payee, o.amount * c.unit AS amount, c.currency, o.reference, o.chain
+FROM (
+    SELECT *, lpad(lower(hex(CAST(detail AS HUGEINT))), 32, '0') AS digits,
+        CASE digits[13] WHEN 'b' THEN 'leg' WHEN 'c' THEN 'reversal' WHEN 'd' THEN 'loan' WHEN 'e' THEN 'repayment' END AS role,
+        CAST(CAST(digits[:12] || '7' || digits[14:] AS UUID) AS VARCHAR) AS named
+    FROM outcomes
+    WHERE code = 'committed' AND NOT replay AND detail IS NOT NULL
+) o
+LEFT JOIN currencies c ON c.asset = o.asset
+WHERE o.role IS NOT NULL;
+
+-- It sums the selected days. A member's warehouse has neither blocks nor operations, so it knows no write-offs.
+CREATE OR REPLACE VIEW debts AS
+SELECT d.account, d.currency, d.borrowed, d.repaid,
+    CASE WHEN EXISTS (FROM blocks) THEN coalesce(w.amount, 0) * c.unit END AS written_off,
+    CASE WHEN EXISTS (FROM blocks) THEN d.borrowed - d.repaid - coalesce(w.amount, 0) * c.unit END AS debt
+FROM (
+    SELECT CASE role WHEN 'loan' THEN payee ELSE payer END AS account, currency,
+        coalesce(sum(amount) FILTER (role = 'loan'), 0) AS borrowed,
+        coalesce(sum(amount) FILTER (role = 'repayment'), 0) AS repaid
+    FROM transaction_legs
+    WHERE role IN ('loan', 'repayment')
+    GROUP BY ALL
+) d
+LEFT JOIN (
+    SELECT account, sum(CAST(nullif(regexp_extract(details, '"amount":"(\d+)"', 1), '') AS DECIMAL(38, 0))) AS amount
+    FROM operations
+    WHERE action = 'change_credit' AND code = 'committed' AND NOT replay
+    GROUP BY ALL
+) w ON w.account = d.account
+LEFT JOIN currencies c ON c.currency = d.currency;
+
 -- A public cell needs so many payers, and its two largest may have paid at most this share.
 CREATE OR REPLACE MACRO public_payers_min() AS 10;
 CREATE OR REPLACE MACRO public_top_two_percent_max() AS 60;

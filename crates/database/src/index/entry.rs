@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, ChainId, Detail, Encode as _, Link, OutcomeCode, PaymentId, PaymentRecord,
+    AccountId, AccountName, Amount, ChainId, Detail, Encode as _, Link, OutcomeCode, PaymentId, PaymentRecord,
     Position, Receipt, TimeMs, canonical,
 };
 
@@ -32,8 +32,12 @@ pub struct Entry {
     pub receipt: Receipt,
     /// What has become of it by now.
     pub outcome: OutcomeCode,
-    /// For a capture, its further legs and a void: their hold.
+    /// For a capture, its further legs, a void and a transaction's leg: their hold.
     pub hold: Option<PaymentId>,
+    /// For a leg of a reversal: its original.
+    pub reverses: Option<PaymentId>,
+    /// Of a transaction's leg. The index does not store it.
+    pub label: Option<AccountName>,
     /// It is the end of a pending payment. Lists show that payment instead.
     pub(super) is_decision: bool,
     captured: Amount,
@@ -79,6 +83,7 @@ struct Stored {
     code: OutcomeCode,
     detail: Option<Amount>,
     outcome: OutcomeCode,
+    /// Or the original of a reversal. Release 0.3 reads this form too, and finds no such hold.
     hold: Option<PaymentId>,
     is_decision: bool,
     captured: Option<Amount>,
@@ -103,7 +108,7 @@ canonical!(Stored {
 pub(super) type Identity = (AccountId, PaymentId);
 
 impl Entry {
-    /// An event. A void's receipt does not name its hold, so the caller sets that.
+    /// An event. The caller sets what the receipt of a void or of a transaction's leg does not name.
     pub fn new(
         chain: ChainId,
         position: Position,
@@ -116,8 +121,8 @@ impl Entry {
             _ => None,
         };
         let (outcome, receipt) = (receipt.code, Receipt::refused(receipt.code, receipt.detail));
-        let (is_decision, captured, end) = Default::default();
-        Self { chain, position, time, payment, receipt, outcome, hold, is_decision, captured, end }
+        let (reverses, label, is_decision, captured, end) = Default::default();
+        Self { chain, position, time, payment, receipt, outcome, hold, reverses, label, is_decision, captured, end }
     }
 
     /// `None` unless it is a hold.
@@ -205,11 +210,12 @@ impl Entry {
         }
     }
 
-    /// The refunded payment, the first leg, or the hold.
+    /// The refunded or reversed payment, the first leg, or the hold.
     pub(super) fn parent(&self) -> Option<Identity> {
         match self.receipt.link() {
             _ if self.is_decision => None,
             Some(Link::RefundOf(id)) => Some((self.payment.credit, id)),
+            Some(Link::ReversalIn(_)) => self.reverses.map(|id| (self.payment.credit, id)),
             _ => self.first_leg().or(self.changed_hold()),
         }
     }
@@ -279,7 +285,7 @@ impl ToValue for Entry {
             code,
             detail,
             outcome,
-            hold,
+            hold: hold.or(self.reverses),
             is_decision,
             captured,
             end,
@@ -301,6 +307,8 @@ impl FromColumn for Entry {
         let Stored { outcome, hold, is_decision, end, .. } = stored;
         let first = Self::new(stored.chain, stored.position, stored.time, payment, &receipt);
         let captured = stored.captured.unwrap_or_default();
-        Ok(Some(Self { outcome, hold, is_decision, captured, end, ..first }))
+        let is_reversal = matches!(receipt.link(), Some(Link::ReversalIn(_)));
+        let (hold, reverses) = if is_reversal { (None, hold) } else { (hold, None) };
+        Ok(Some(Self { outcome, hold, reverses, is_decision, captured, end, ..first }))
     }
 }

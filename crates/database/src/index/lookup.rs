@@ -19,11 +19,11 @@ const HOLDS: &str = "SELECT number, (SELECT entry FROM index_payments p WHERE p.
 /// What belongs to a payment or hold, oldest first.
 #[derive(Debug, Clone, Default)]
 pub struct Related {
-    /// Committed or pending.
+    /// Committed or pending, and the legs of reversals.
     pub refunds: Vec<Entry>,
     /// All legs of its split or capture, itself included. Empty if it has no others.
     pub legs: Vec<Entry>,
-    /// Of a hold: the first leg of each.
+    /// Of a hold: the first leg of each, and the legs of transactions that draw on it.
     pub captures: Vec<Entry>,
     /// There were too many, and some may be missing.
     pub is_cut: bool,
@@ -65,9 +65,9 @@ impl Database {
             let Some(parent) = child.parent() else { continue };
             let related = all.entry(parent).or_default();
             match child.receipt.link() {
-                Some(Link::RefundOf(_)) => related.refunds.push(child),
+                Some(Link::RefundOf(_) | Link::ReversalIn(_)) => related.refunds.push(child),
                 Some(Link::LegOf(_)) => related.legs.push(child),
-                Some(Link::CaptureOf(_)) => related.captures.push(child),
+                Some(Link::CaptureOf(_) | Link::PartOf(_)) => related.captures.push(child),
                 _ => {}
             }
         }

@@ -26,6 +26,8 @@ pub struct Attachment {
     /// A new id, which only this row has.
     pub submission: PaymentId,
     pub subject: Subject,
+    /// For a leg between merchants: the customer whose transaction it is, on whose chain it executes.
+    pub customer: Option<AccountId>,
     pub first_leg: PaymentId,
     /// The hash of its idempotency key.
     pub key: Option<Vec<u8>>,
@@ -217,7 +219,7 @@ impl Attachment {
             content,
             request,
             turn,
-            key.account,
+            self.customer.unwrap_or(key.account),
             self.subject.reference,
             key.other,
             self.subject.merchant(),

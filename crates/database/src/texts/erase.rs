@@ -10,7 +10,7 @@ use crate::connection::Transaction;
 use crate::sql::sql;
 use crate::{Database, Result};
 
-/// The ledger's limit for a split.
+/// The ledger's limit for a split or transaction.
 const LEGS_MAX: u16 = 64;
 /// A customer can have millions of rows, and other writers wait for each transaction.
 const TRANSACTION_ROWS_MAX: u32 = 2_000;
@@ -23,14 +23,10 @@ impl Database {
         let mut transaction = self.begin().await?;
         transaction.lock(LOCK).await?;
         let mut keys: BTreeSet<_> = recorded.iter().map(Subject::reference_key).collect();
-        let query = sql!(
-            "SELECT DISTINCT account, reference, other, first_leg FROM payment_texts WHERE id = ?",
-            id
-        );
+        let query = sql!("SELECT DISTINCT first_leg FROM payment_texts WHERE id = ?", id);
         for row in transaction.rows(query).await? {
-            keys.insert(ReferenceKey::read(&row)?);
-            let submissions = with_repetitions(&mut transaction, row.get(3)?).await?;
-            erase_submissions(&mut transaction, &submissions).await?;
+            let submissions = with_repetitions(&mut transaction, row.get(0)?).await?;
+            keys.extend(erase_submissions(&mut transaction, &submissions).await?);
         }
         let is_known = had_document || !keys.is_empty();
         keys.retain(ReferenceKey::may_have_text);
@@ -125,12 +121,33 @@ async fn with_repetitions(
     Ok(submissions)
 }
 
-async fn erase_submissions(transaction: &mut Transaction, all: &[PaymentId]) -> Result<()> {
+/// Also erases the references of legs between merchants, which no customer's key has. Returns the
+/// keys of the references of all these submissions.
+async fn erase_submissions(
+    transaction: &mut Transaction,
+    all: &[PaymentId],
+) -> Result<Vec<ReferenceKey>> {
+    let (mut keys, mut of_merchants) = (Vec::new(), BTreeSet::new());
     for some in all.chunks(STATEMENT_ROWS_MAX) {
+        let select = "SELECT account, reference, other, merchant FROM payment_texts WHERE submission";
+        for row in transaction.rows(among(select, some)).await? {
+            let (mut key, merchant) = (ReferenceKey::read(&row)?, row.optional::<AccountId>(3)?);
+            if let Some(payee) = merchant.filter(|it| key.other.is_merchant() && *it != key.other) {
+                key.account = key.other;
+                of_merchants.extend([key, ReferenceKey { account: payee, other: payee, ..key }]);
+            }
+            keys.push(key);
+        }
         let update = "UPDATE payment_texts SET description = NULL, metadata = NULL, is_open = 0, \
                       is_erased = 1 WHERE submission";
         transaction.execute(among(update, some)).await?;
         transaction.execute(among("DELETE FROM payment_metadata WHERE submission", some)).await?;
     }
-    Ok(())
+    of_merchants.retain(ReferenceKey::may_have_text);
+    for ReferenceKey { account, reference, other } in of_merchants {
+        let update = "UPDATE reference_texts SET original = NULL, is_erased = 1 \
+                      WHERE account = ? AND reference = ? AND other = ?";
+        transaction.execute(sql!(update, account, Reference(reference), other)).await?;
+    }
+    Ok(keys)
 }

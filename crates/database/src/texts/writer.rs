@@ -244,6 +244,7 @@ mod tests {
         before.attachments.push(Attachment {
             submission: id,
             subject: Subject { id, payer, payee: payer, amount: Amount::new(1), reference },
+            customer: None,
             first_leg: id,
             key: None,
             description: None,

@@ -321,6 +321,24 @@ fn later_events_change_holds_and_pending_payments_until_a_restore_loses_them() {
 }
 
 #[test]
+fn legs_of_transactions_count_as_captures_and_refunds() {
+    crate::on_both(async |database: Database| {
+        let mut index = Index::begin(database).await;
+        let [mut fare, mut toll, tip] = [2, 3, 4].map(|it| linked(it, 30, Link::PartOf(id(2))));
+        (fare.hold, toll.hold) = (Some(id(1)), Some(id(1)));
+        let mut back = refund(13, Committed);
+        (back.receipt.detail, back.reverses) = (Link::ReversalIn(id(13)).to_detail(), Some(id(2)));
+        index.append(&[fare, back]).await;
+        index.append(&[hold(1, 40), toll, tip]).await;
+        assert_eq!(index.holds().await, ["1 open 60/0"]);
+        let asked = [hold(1, 40), fare].map(|it| (it.payment, it.receipt.link()));
+        let related = index.database.related_in_index(&asked).await.unwrap();
+        assert_eq!(related[0].captures, [fare, toll]);
+        assert_eq!(related[1].refunds, [back]);
+    });
+}
+
+#[test]
 fn the_first_leg_of_an_exchange_is_one_entry_that_becomes_final() {
     crate::on_both(async |database: Database| {
         let mut index = Index::begin(database).await;

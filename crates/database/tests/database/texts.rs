@@ -15,7 +15,7 @@ use tributary_types::{
 const DAY_MS: u64 = 24 * 3_600_000;
 
 fn account(name: &str) -> AccountId {
-    let class = if name == "shop" { AccountClass::Hf } else { AccountClass::User };
+    let class = if name.ends_with("shop") { AccountClass::Hf } else { AccountClass::User };
     AccountId::named(class, InstitutionId::new(1), &name.parse().unwrap(), Slot::new(1).unwrap())
 }
 
@@ -44,6 +44,7 @@ async fn attach(db: &Database, subject: Subject, text: &str) -> (PaymentId, Paym
     let attachments = vec![Attachment {
         submission,
         subject,
+        customer: None,
         first_leg: subject.id,
         key: Some(vec![1]),
         description: Some(text.parse().unwrap()),
@@ -95,6 +96,41 @@ fn a_merchants_submissions_are_found_in_both_directions() {
         let (found, _) = db.merchant_submissions(account("shop"), start).await.unwrap();
         let is_found = |it: Subject| found.iter().any(|row| row.id == it.id && row.is_certain);
         assert_eq!(all.map(is_found), [true, true, false]);
+    });
+}
+
+#[test]
+fn a_leg_between_merchants_is_erased_with_its_customer_and_with_its_transaction() {
+    crate::on_both(async |db: Database| {
+        for is_by_customer in [false, true] {
+            let first = subject("ann", "shop");
+            let (payer, payee) = (first.payee, account("workshop"));
+            let fee = Subject { id: first.id.leg(1), payer, payee, ..first };
+            let all = [first, fee, Subject { id: id(1), payer: payee, payee: payer, ..first }];
+            let attachments = Vec::from([first, fee].map(|subject| Attachment {
+                submission: id(0),
+                subject,
+                customer: (subject == fee).then_some(first.payer),
+                first_leg: first.id,
+                key: None,
+                description: Some("ride".parse().unwrap()),
+                metadata: None,
+            }));
+            let references = all.iter().map(|it| long(it, 1)).collect();
+            let changes = TextChanges { references, attachments, executions: Vec::new() };
+            db.write_texts(&changes).await.unwrap();
+            assert!(db.texts(&all).await.unwrap().iter().all(|it| it.reference_text.is_some()));
+            let open = db.open_submissions(id(2 * DAY_MS)).await.unwrap();
+            assert_eq!(Vec::from_iter(open.iter().map(|it| it.account)), [first.payer; 2]);
+
+            match is_by_customer {
+                true => db.erase_customer_texts(first.payer, TimeMs::new(5)).await.unwrap(),
+                false => assert!(db.erase_payment_texts(fee.id, &[]).await.unwrap()),
+            }
+            for texts in db.texts(&all).await.unwrap() {
+                assert_eq!(texts, Texts { is_erased: true, ..Texts::default() });
+            }
+        }
     });
 }
 

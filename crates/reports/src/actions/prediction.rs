@@ -1,14 +1,16 @@
 //! A dry run: what the ledger would say about a request now. The order of checks is the ledger's.
 //!
-//! It does not check a merchant's funds or a quote.
+//! It does not check a quote, or the funds of a merchant or a transaction.
+
+mod transaction;
 
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join_all};
 use tributary_client::compliance::{Restriction, RuleId, Ruling};
 use tributary_client::{
-    AccountId, Amount, AskError, Client, OutcomeCode, Payment, PublicKey, Purpose, Request,
-    Signers, wall_clock,
+    AccountId, Amount, AskError, Client, Escrow, OutcomeCode, Payment, PaymentId, PublicKey,
+    Purpose, Request, wall_clock,
 };
 
 use super::refusals::{refusal_of_accounts, refusal_of_hold, refusal_of_refund, refusal_of_scheme};
@@ -23,7 +25,7 @@ pub struct Checks {
     pub accounts: bool,
     /// Legal orders against merchants, which cost a read of the HF chain.
     pub merchant_orders: bool,
-    /// Without it, the approvals that policies demand count as given.
+    /// Without it, the approvals that policies and escrows demand count as given.
     pub approvals: bool,
 }
 
@@ -31,7 +33,7 @@ pub struct Checks {
 pub struct Prediction {
     /// What the payer's policies say. If they refuse, it has neither fees nor approvals.
     pub ruling: Ruling,
-    /// Whether a customer has the amount and the fees. `None` for other payers.
+    /// Whether a customer has the amount and the fees. `None` for other payers, and for a transaction.
     pub is_covered: Option<bool>,
     /// The first refusal.
     pub refusal: Option<OutcomeCode>,
@@ -41,6 +43,8 @@ pub struct Prediction {
     pub policy_refusal: Option<(OutcomeCode, Option<RuleId>)>,
     /// The longest period of a hold, if the request exceeds it.
     pub exceeded_period: Option<Duration>,
+    /// Of the holds that the request captures or voids.
+    pub escrows: Vec<Escrow>,
 }
 
 impl Prediction {
@@ -52,24 +56,33 @@ impl Prediction {
     ) -> BoxFuture<'a, Result<Self, AskError>> {
         Box::pin(async move {
             let (payer, purpose) = (request.sent().debit, &request.terms().purpose);
+            if purpose.transaction().is_some() {
+                return Box::pin(Self::of_transaction(client, request, checks)).await;
+            }
             let mut found =
                 Self { ruling: ruling(client, payer, request).await?, ..Self::default() };
-            if let Purpose::Hold { duration_ms } = *purpose {
+            if let Some(duration_ms) = purpose.hold_ms() {
                 let limit = client.longest_hold(payer).await?;
                 found.exceeded_period = limit.filter(|it| Duration::from_millis(duration_ms) > *it);
             }
-            if let Some(hold) = purpose.named_hold().filter(|_| checks.accounts) {
-                found.refusal = Box::pin(refusal_of_hold(client, request, hold)).await?;
-                if found.refusal.is_none() && !matches!(purpose, Purpose::Void(_)) {
-                    let legs: Vec<_> = request.legs().collect();
-                    found.refusal =
-                        refusal_of_orders(&restrictions(client, payer, &legs, checks).await?);
+            if let Some(hold) = purpose.named_hold() {
+                let is_void = matches!(purpose, Purpose::Void(_));
+                let legs: Vec<_> = request.legs().filter(|_| !is_void).collect();
+                Box::pin(found.check_hold(client, request, (payer, hold), &legs, checks)).await?;
+                if checks.accounts && found.refusal.is_none() && !is_void {
+                    let is_escrow = !found.escrows.is_empty();
+                    found.refusal = Box::pin(refusal_of_accounts(client, &legs, is_escrow)).await?;
+                    if found.refusal.is_none() {
+                        found.refusal =
+                            refusal_of_orders(&restrictions(client, payer, &legs, checks).await?);
+                    }
                     if found.refusal.is_none() {
                         found.refusal = refusal_of_clearing(client, &legs, purpose).await?;
                     }
                 }
             } else if checks.accounts {
-                Box::pin(found.check_policies(client, request, checks)).await?;
+                let (payers, payees) = ([payer], [request.sent().credit]);
+                Box::pin(found.check_policies(client, request, &payers, &payees, checks)).await?;
                 let first = Box::pin(found.first_refusal(client, request, checks)).await?;
                 (found.refusal, found.rule) = (first.map(|it| it.0), first.and_then(|it| it.1));
             }
@@ -77,23 +90,50 @@ impl Prediction {
         })
     }
 
+    /// Adds the hold's escrow, and its refusal if that is the first.
+    async fn check_hold(
+        &mut self,
+        client: &Client,
+        request: &Request,
+        hold: (AccountId, PaymentId),
+        legs: &[Payment],
+        checks: Checks,
+    ) -> Result<(), AskError> {
+        let escrow = tolerated(hold.0, Box::pin(client.escrow(hold.0, hold.1)).await)?;
+        if checks.accounts && self.refusal.is_none() {
+            let is_unmet = escrow.as_ref().is_some_and(|it| {
+                !it.accepts_document(request.terms())
+                    || checks.approvals && !it.signers.are_met_by(&approvers(client, request))
+            });
+            let of_escrow = is_unmet.then_some(OutcomeCode::ApprovalMissing);
+            self.refusal = Box::pin(refusal_of_hold(client, hold, legs, of_escrow)).await?;
+        }
+        self.escrows.extend(escrow);
+        Ok(())
+    }
+
+    /// `payers` are those who pay the fees of `self.ruling`.
     async fn check_policies(
         &mut self,
         client: &Client,
         request: &Request,
+        payers: &[AccountId],
+        payees: &[AccountId],
         checks: Checks,
     ) -> Result<(), AskError> {
-        let (Payment { debit, credit, .. }, fees) = (request.sent(), self.ruling.fee_sum());
-        let of_payee =
-            if credit.is_user() { ruling(client, credit, request).await?.refusal } else { None };
-        let has_keys =
-            debit.is_user() && !fees.is_zero() && client.admin().signers(debit).await?.is_some();
-        let approvers = approvers(client, request);
-        let is_met = |signers: &Signers| {
-            let count = signers.keys.iter().filter(|key| approvers.contains(key)).count();
-            count >= signers.threshold.into()
-        };
-        let unmet = self.ruling.approvals.iter().find(|it| checks.approvals && !is_met(&it.1));
+        let (fees, mut of_payee, mut has_keys) = (self.ruling.fee_sum(), None, false);
+        for payee in payees {
+            if payee.is_user() && of_payee.is_none() {
+                of_payee = ruling(client, *payee, request).await?.refusal;
+            }
+        }
+        for payer in payers {
+            if payer.is_user() && !fees.is_zero() && !has_keys {
+                has_keys = client.admin().signers(*payer).await?.is_some();
+            }
+        }
+        let (approvers, mut needed) = (approvers(client, request), self.ruling.approvals.iter());
+        let unmet = needed.find(|it| checks.approvals && !it.1.are_met_by(&approvers));
         let by_rules = [
             (OutcomeCode::PolicyRefused, self.ruling.refusal),
             (OutcomeCode::CreditAccountFrozen, of_payee),
@@ -118,20 +158,24 @@ impl Prediction {
         let orders = restrictions(client, payer, &legs, checks).await?;
         if payer.is_user() {
             let available = client.holds(payer, None).await?.map(|it| it.value.available);
-            let rest = available.map(|it| it.minus(orders[0].amount.into()).minus(request.total()));
+            let line = tolerated(payer, Box::pin(client.credit_line(payer)).await)?;
+            let debt = line.map_or(Amount::ZERO, |it| it.value.debt);
+            let free = available.map(|it| it.minus(orders[0].amount.into()).minus(debt.into()));
+            let rest = free.map(|it| it.minus(request.total()));
             let fees = self.ruling.fee_sum();
             has_amount = Some(rest.is_some_and(|it| !it.is_negative()));
             self.is_covered = Some(rest.is_some_and(|it| !it.minus(fees.into()).is_negative()));
         }
         let lacking =
             |has: Option<bool>| (has == Some(false)).then_some(OutcomeCode::InsufficientFunds);
-        let of_accounts =
-            if is_exchange { None } else { Box::pin(refusal_of_accounts(client, &legs)).await? };
+        let of_accounts = match is_exchange {
+            true => None,
+            // An institution's freeze does not stop a rebooking.
+            false => Box::pin(refusal_of_accounts(client, &legs, request.is_correction())).await?,
+        };
         let found = (self.exceeded_period.map(|_| OutcomeCode::PeriodTooLong))
             .or(Box::pin(refusal_of_refund(client, request)).await?)
-            // An institution's freeze does not stop a rebooking.
-            .or(of_accounts
-                .filter(|it| *it != OutcomeCode::DebitAccountFrozen || !request.is_correction()))
+            .or(of_accounts)
             .or(refusal_of_orders(&orders))
             .or(lacking(has_amount))
             .map(|code| (code, None))
@@ -222,7 +266,7 @@ fn hurried(client: &Client) -> Client {
     client.with_deadline(client.deadline().min(HF_WAIT_MAX))
 }
 
-/// Released programs know no policies, and merchants pay and are paid while the HF chain is down.
+/// Released programs know no policies, escrows or credit, and merchants pay and are paid while the HF chain is down.
 fn tolerated<T>(
     account: AccountId,
     read: Result<Option<T>, AskError>,

@@ -2,16 +2,18 @@
 
 use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
-    AccountClass, AccountId, AskError, Backing, Balance, Charter, Client, LookupError, OutcomeCode,
+    AccountClass, AccountId, Amount, AskError, Backing, Balance, Charter, Client, LookupError, OutcomeCode,
     Payment, PaymentId, PaymentKind, Purpose, Request,
 };
 
 use crate::features::clearing::headroom_of;
 
 /// Checks the payer and then each payee by the ledger's own rules.
+/// With `passes_freeze`, its institution's freeze does not stop the payer.
 pub async fn refusal_of_accounts(
     client: &Client,
     legs: &[Payment],
+    passes_freeze: bool,
 ) -> Result<Option<OutcomeCode>, AskError> {
     if legs.iter().any(|leg| leg.amount.is_zero()) {
         return Ok(Some(OutcomeCode::AmountZero));
@@ -24,7 +26,9 @@ pub async fn refusal_of_accounts(
         return Ok(Some(OutcomeCode::Unauthorized));
     }
     let payer = read_party(client, legs[0].debit, OutcomeCode::UnknownDebitAccount).await?;
-    if let Err(code) = payer.and_then(|payer| check_accounts(&legs[0], payer, None)) {
+    if let Err(code) = payer.and_then(|payer| check_accounts(&legs[0], payer, None))
+        && !(passes_freeze && code == OutcomeCode::DebitAccountFrozen)
+    {
         return Ok(Some(code));
     }
     for leg in legs {
@@ -37,27 +41,24 @@ pub async fn refusal_of_accounts(
     Ok(None)
 }
 
-/// Checks a capture or void against its hold. Funds and policies were checked when the money was held.
+/// Checks the legs that draw on a hold, of which a void has none. `of_escrow` is its escrow's refusal.
+/// Funds and policies were checked when the money was held.
 pub async fn refusal_of_hold(
     client: &Client,
-    request: &Request,
-    hold: PaymentId,
+    (payer, hold): (AccountId, PaymentId),
+    legs: &[Payment],
+    of_escrow: Option<OutcomeCode>,
 ) -> Result<Option<OutcomeCode>, AskError> {
-    let hold = match client.find_hold(hold, Some(request.payment().debit)).await {
+    let hold = match client.find_hold(hold, Some(payer)).await {
         Ok(hold) if hold.is_open() => hold,
         Err(LookupError::Ask(error)) => return Err(error),
         _ => return Ok(Some(OutcomeCode::HoldNotOpen)),
     };
-    let legs: Vec<_> = request.legs().collect();
-    if matches!(request.terms().purpose, Purpose::Void(_)) {
-        Ok(None)
-    } else if !legs.iter().all(|leg| leg.credit.has_sponsor_of(hold.payment.credit)) {
-        Ok(Some(OutcomeCode::Unauthorized))
-    } else if request.total() > Balance::from(hold.remaining) {
-        Ok(Some(OutcomeCode::CaptureExceedsHold))
-    } else {
-        refusal_of_accounts(client, &legs).await
-    }
+    let is_foreign = !legs.iter().all(|leg| leg.credit.has_sponsor_of(hold.payment.credit));
+    let sum: Balance = legs.iter().map(|leg| Balance::from(leg.amount)).sum();
+    Ok(of_escrow
+        .or(is_foreign.then_some(OutcomeCode::Unauthorized))
+        .or((sum > Balance::from(hold.remaining)).then_some(OutcomeCode::CaptureExceedsHold)))
 }
 
 /// Checks a refund against what is left of its payment or exchange. Other requests pass.
@@ -78,10 +79,22 @@ pub async fn refusal_of_refund(
     let Some(paid) = paid else { return Ok(Some(OutcomeCode::NotRefundable)) };
     Ok(match client.refunded_if_kept(&paid, proved.header.time).await? {
         None => Some(OutcomeCode::RefundPeriodOver),
-        Some(sum) if stated.is_some_and(|it| it != sum) => Some(OutcomeCode::RefundedTotalDiffers),
-        Some(sum) => (request.sent().amount > paid.amount.checked_sub(sum).unwrap_or_default())
-            .then_some(OutcomeCode::RefundExceedsPayment),
+        Some(sum) => refusal_of_rest(&paid, sum, stated, request.sent().amount),
     })
+}
+
+/// `sum` is what has come back of `paid`, and `stated` is what the request expects it to be.
+pub fn refusal_of_rest(
+    paid: &Payment,
+    sum: Amount,
+    stated: Option<Amount>,
+    wanted: Amount,
+) -> Option<OutcomeCode> {
+    if stated.is_some_and(|it| it != sum) {
+        return Some(OutcomeCode::RefundedTotalDiffers);
+    }
+    let rest = paid.amount.checked_sub(sum).unwrap_or_default();
+    (wanted > rest).then_some(OutcomeCode::RefundExceedsPayment)
 }
 
 /// Finds a wrong issuer, and an amount beyond the whole supply or headroom by the chains' last reports.

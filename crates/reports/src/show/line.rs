@@ -2,13 +2,14 @@
 
 use serde_json::{Value, json};
 use tributary_client::{
-    AccountId, Amount, AskError, AssetEntry, AssetId, Client, Money, Movement, MovementKind,
+    AccountId, Amount, AskError, AssetEntry, AssetId, ChainId, Client, LegRole, Link, Money,
+    Movement, MovementKind, Position,
 };
 use tributary_database::texts::Texts;
 
 use crate::show::times::iso;
 use crate::stores::texts;
-use crate::{Cell, Labels, PaymentWords, cells, currency, word};
+use crate::{Cell, Labels, PaymentWords, cells, currency, gross_and_fee, role_word, word};
 
 pub struct Line {
     pub movement: Movement,
@@ -21,6 +22,9 @@ pub struct Line {
     pub words: PaymentWords,
     /// Only for the payer and the payee of an exchange that has not come back.
     pub other_end: Option<OtherEnd>,
+    /// Only for a leg of a transaction or reversal, and not through an old router.
+    pub role: Option<LegRole>,
+    gross_and_fee: Option<(Money, Money)>,
     #[doc(hidden)]
     pub shown_type: String,
     currency: String,
@@ -79,14 +83,17 @@ impl Line {
 
     /// The last columns of a statement. A release can add to them.
     pub const TRAILING_COLUMNS: &[&str] = &{
-        let mut all = ["withdrawal"; Self::LAST_COLUMNS.len() + 1];
+        const ADDED: [&str; 5] = ["withdrawal", "label", "gross", "fee", "role"];
+        let mut all = [""; Self::LAST_COLUMNS.len() + ADDED.len()];
         all.split_at_mut(Self::LAST_COLUMNS.len()).0.copy_from_slice(&Self::LAST_COLUMNS);
+        all.split_at_mut(Self::LAST_COLUMNS.len()).1.copy_from_slice(&ADDED);
         all
     };
 
     pub async fn of(labels: &mut Labels, movement: Movement) -> Result<Self, AskError> {
         let other_end = Box::pin(read_other_end(labels.client(), &movement)).await?;
-        Self::with_other_end(labels, movement, other_end).await
+        let role = Box::pin(labels.client().leg_roles(&[place(&movement)])).await?.pop().flatten();
+        Self::with_other_end(labels, movement, other_end, role).await
     }
 
     /// With the result of [`read_other_end`].
@@ -94,6 +101,7 @@ impl Line {
         labels: &mut Labels,
         movement: Movement,
         other_end: Option<(AccountId, Amount, AssetId)>,
+        role: Option<LegRole>,
     ) -> Result<Self, AskError> {
         let other_end = match other_end {
             None => None,
@@ -112,17 +120,29 @@ impl Line {
         let name = labels
             .display_name(movement.counterparty)
             .or(is_named.then_some(counterparty.as_str()));
+        let parts = role.and_then(|it| gross_and_fee(owner(&movement), &entry.payment, it));
+        let client = labels.client();
         Ok(Self {
+            role,
+            gross_and_fee: parts.map(|it| (client.money(it.0, asset), client.money(it.1, asset))),
             counterparty_name: name.map(str::to_owned),
             texts: Texts::of_block(&movement.entry.payment.reference),
             shown_type: words.type_field.to_owned(),
             words,
             other_end,
             counterparty,
-            amount: labels.client().money(movement.change, asset),
-            currency: currency(labels.client(), asset),
+            amount: client.money(movement.change, asset),
+            currency: currency(client, asset),
             movement,
         })
+    }
+
+    /// Of a leg of a transaction or reversal.
+    pub fn label(&self) -> Option<&str> {
+        match &self.role {
+            Some(LegRole::Requested { label, .. }) => Some(label.as_str()),
+            _ => None,
+        }
     }
 
     /// One cell for each of [`Line::COLUMNS`].
@@ -166,6 +186,8 @@ impl Line {
     pub fn trailing_cells(&self) -> Vec<Cell> {
         let mut all = self.last_cells();
         all.push(self.texts.withdrawal.as_ref().map(|it| it.id.as_str()).into());
+        let (gross, fee) = self.gross_and_fee.clone().unzip();
+        all.extend(cells![self.label(), gross, fee, role_word(self.movement.entry.receipt.link())]);
         all
     }
 
@@ -192,6 +214,14 @@ impl Line {
             "exchange_counterparty": end.map(|it| &it.label),
             "exchange_counterparty_account": end.map(|it| it.account),
         });
+        if let Some((gross, fee)) = &self.gross_and_fee {
+            object["label"] = json!(self.label());
+            object["gross"] = json!(gross.minor());
+            object["fee"] = json!(fee.minor());
+        }
+        if let Some(role) = role_word(entry.receipt.link()) {
+            object["role"] = json!(role);
+        }
         texts::add_to(&mut object, &self.texts);
         object
     }
@@ -217,6 +247,11 @@ pub(crate) async fn read_other_end(
     // The client may not know the other currency yet.
     client.find_asset_by_id(other.asset).await?;
     Ok(Some((account, other.amount, other.asset)))
+}
+
+/// For [`Client::leg_roles`].
+pub(crate) fn place(movement: &Movement) -> (ChainId, Position, Option<Link>) {
+    (movement.chain, movement.entry.position, movement.entry.receipt.link())
 }
 
 /// The account whose movement it is.

@@ -1,7 +1,7 @@
 //! What people call currencies, payments and sums.
 
 use tributary_client::{
-    AccountClass, AccountId, AssetId, Balance, Client, Link, MerchantTotals, Money, MovementKind,
+    AccountClass, AccountId, AssetId, Balance, Client, LegRole, Link, MerchantTotals, Money, MovementKind,
     MovementSums, OutcomeCode, Payment, PaymentId, Receipt,
 };
 
@@ -31,6 +31,32 @@ pub const fn movement_word(kind: MovementKind) -> &'static str {
     }
 }
 
+/// The field `role`.
+pub const fn role_word(link: Option<Link>) -> Option<&'static str> {
+    match link {
+        Some(Link::PartOf(_)) => Some("leg"),
+        Some(Link::ReversalIn(_)) => Some("reversal"),
+        Some(Link::Loan(_)) => Some("loan"),
+        Some(Link::Repayment(_)) => Some("repayment"),
+        _ => None,
+    }
+}
+
+/// For a requested leg of a transaction. The balance of `account` changes by the gross minus the fee.
+/// A leg with the label `fee` or `fee-…` is a fee for its payer, and its reversal is a negative fee.
+pub fn gross_and_fee(
+    account: AccountId,
+    payment: &Payment,
+    role: LegRole,
+) -> Option<(Balance, Balance)> {
+    let LegRole::Requested { label, reverses, .. } = role else { return None };
+    let (amount, zero) = (Balance::from(payment.amount), Balance::default());
+    let change = if payment.debit == account { amount.negated() } else { amount };
+    let charged = if reverses.is_some() { payment.credit } else { payment.debit };
+    let is_fee = charged == account && label.as_str().split('-').next() == Some("fee");
+    Some(if is_fee { (zero, change.negated()) } else { (change, zero) })
+}
+
 /// What one payment is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PaymentWords {
@@ -41,7 +67,7 @@ pub struct PaymentWords {
     pub shown: &'static str,
     /// The field `type`. It has the ledger's words for deposits and withdrawals.
     pub type_field: &'static str,
-    /// The refunded payment, the hold, the split or the exchange. For a fee it is its payment, and for a seizure the
+    /// The refunded payment, the hold, the split, the transaction or the exchange. For a fee it is its payment, and for a seizure the
     /// operation with the order.
     pub belongs_to: Option<PaymentId>,
 }
@@ -57,10 +83,14 @@ impl PaymentWords {
     }
 
     fn of_kind(kind: MovementKind, payment: &Payment, receipt: &Receipt) -> Self {
-        let movement = movement_word(kind);
+        let (movement, role) = (movement_word(kind), role_word(receipt.link()));
         let (shown, belongs_to) = match receipt.link() {
             Some(Link::RefundOf(id)) if kind == MovementKind::Transfer => ("return", Some(id)),
-            Some(Link::RefundOf(id)) => (movement, Some(id)),
+            Some(Link::RefundOf(id) | Link::PartOf(id)) => (movement, Some(id)),
+            Some(Link::ReversalIn(id)) => (role.unwrap_or(movement), Some(id)),
+            Some(Link::Loan(id) | Link::Repayment(id)) => {
+                (role.unwrap_or(movement), (id != payment.id).then_some(id))
+            }
             Some(Link::CaptureOf(id)) => ("capture", Some(id)),
             Some(Link::LegOf(id)) => ("split", Some(id)),
             Some(Link::FeeOf(id)) => ("fee", Some(id)),
@@ -74,7 +104,7 @@ impl PaymentWords {
         let type_field = match kind {
             MovementKind::Withdrawal => "redeem",
             MovementKind::Deposit => "issue",
-            _ if receipt.code.is_hold_or_void() => movement,
+            _ if receipt.code.is_hold_or_void() || role.is_some() => movement,
             _ => shown,
         };
         Self { kind, movement, shown, type_field, belongs_to }
@@ -167,4 +197,33 @@ pub fn sum_lines(lines: &[(&str, Money, &str)]) -> String {
         format!(" {label:<labels$} {money:>width$}  {remark}").trim_end().to_owned() + "\n"
     });
     lines.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_client::{Amount, Funding, InstitutionId, PaymentDraft, Slot};
+
+    use super::*;
+
+    #[test]
+    fn a_label_makes_a_leg_a_fee_only_for_the_account_that_is_charged() {
+        let [payer, payee] = ["a", "b"].map(|name| {
+            let (name, slot) = (name.parse().unwrap(), Slot::new(1).unwrap());
+            AccountId::named(AccountClass::Hf, InstitutionId::new(1), &name, slot)
+        });
+        let leg = *PaymentDraft::between(payer, payee, Amount::new(5), AssetId::new(1)).payment();
+        for (label, reverses, expected) in [
+            ("feed", None, ["-5 0", "5 0"]),
+            ("fee", None, ["0 5", "5 0"]),
+            ("fee-card", None, ["0 5", "5 0"]),
+            ("fee", Some(leg.id), ["-5 0", "0 -5"]),
+            ("tip", Some(leg.id), ["-5 0", "5 0"]),
+        ] {
+            let (label, funding) = (label.parse().unwrap(), Funding::Balance);
+            let role = LegRole::Requested { label, funding, reverses };
+            let found = [payer, payee].map(|it| gross_and_fee(it, &leg, role).unwrap());
+            assert_eq!(found.map(|(gross, fee)| format!("{gross} {fee}")), expected);
+        }
+        assert_eq!(gross_and_fee(payer, &leg, LegRole::Loan), None);
+    }
 }

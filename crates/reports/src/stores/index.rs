@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::select_ok;
 use tokio::time::timeout;
 use tributary_client::{
-    Access, AskError, ChainId, Client, HistoryEntry, Link, OutcomeCode, Payment,
+    Access, AskError, ChainId, Client, Funding, HistoryEntry, LegRole, Link, OutcomeCode, Payment,
 };
 use tributary_database::Database;
 use tributary_database::index::{
@@ -136,7 +136,8 @@ impl Index {
     }
 }
 
-/// Events, each void with its hold. It takes one read for each chain that has a void.
+/// Events, each void with its hold, and each leg of a transaction with its label, hold and original.
+/// Other events cause no read.
 pub async fn entries_of(
     client: &Client,
     events: &[(ChainId, HistoryEntry)],
@@ -153,10 +154,20 @@ pub async fn entries_of(
         let holds = Box::pin(client.voided_holds(chain, &positions)).await?;
         places.into_iter().zip(holds).for_each(|(place, hold)| entries[place].hold = hold);
     }
+    let places: Vec<_> =
+        entries.iter().map(|it| (it.chain, it.position, it.receipt.link())).collect();
+    let roles = Box::pin(client.leg_roles(&places)).await?;
+    for (entry, role) in entries.iter_mut().zip(roles) {
+        let Some(LegRole::Requested { label, funding, reverses }) = role else { continue };
+        (entry.label, entry.reverses) = (Some(label), reverses);
+        if let Funding::Hold(hold) = funding {
+            entry.hold = Some(hold);
+        }
+    }
     Ok(entries)
 }
 
-/// As [`entries_of`], but fails for a void without its hold. That hold would seem to expire.
+/// As [`entries_of`], but fails if the hold of a void or leg is unknown. That hold would seem to expire.
 async fn complete_entries_of(
     client: &Client,
     events: &[(ChainId, HistoryEntry)],
@@ -164,6 +175,11 @@ async fn complete_entries_of(
     let entries = entries_of(client, events).await?;
     if entries.iter().any(|it| it.outcome == OutcomeCode::Voided && it.hold.is_none()) {
         let reason = "a router or node of release 0.2 does not tell the hold of a void: upgrade it";
+        return Err(AskError::Refused(reason.to_owned()));
+    }
+    let is_leg = |it: &Entry| matches!(it.receipt.link(), Some(Link::PartOf(_) | Link::ReversalIn(_)));
+    if entries.iter().any(|it| is_leg(it) && it.label.is_none()) {
+        let reason = "releases before 0.4 do not tell the legs of a transaction: upgrade the router";
         return Err(AskError::Refused(reason.to_owned()));
     }
     Ok(entries)

@@ -10,7 +10,7 @@ use tributary_client::Payment;
 use tributary_database::texts::{Subject, Texts};
 use tributary_database::{Database, Error};
 
-pub use self::sent::{SentTexts, execution_of, has_executed};
+pub use self::sent::{SentTexts, execution_of, has_executed, request_has_executed};
 pub use self::upkeep::{TextError, erase_customer, erase_merchant, erase_payment, sweep};
 use crate::Cell;
 

@@ -5,7 +5,7 @@
 //! hold is under way, or is in an account on another chain.
 
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, Receipt};
+use tributary_types::{AccountClass, AccountId, Link, Receipt};
 use tributary_wire::history::MovementKind;
 
 use crate::batch::Cell;
@@ -30,6 +30,8 @@ pub(super) fn kind(
     Cell::word(match MovementKind::for_account(account, payment, receipt) {
         _ if effect == Effect::Return => "return",
         MovementKind::Payment => "payment",
+        // Release 0.3 writes this word, and verification renders its rows again.
+        MovementKind::Refund if matches!(receipt.link(), Some(Link::ReversalIn(_))) => "payout",
         MovementKind::Refund => "refund",
         MovementKind::Payout => "payout",
         MovementKind::Withdrawal => "withdrawal",

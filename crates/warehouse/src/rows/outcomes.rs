@@ -44,7 +44,7 @@ const STEPS: [(ExchangeStep, &str); 4] = [
 pub enum Stage {
     /// The payment is in the block's body.
     Submitted,
-    /// It is a further leg of a split or an exchange, a fee or a seizure.
+    /// It is a further leg of a request, a fee, a seizure, a loan or a repayment.
     Leg,
     /// It was pending on this chain. A committed transfer moves nothing here, because it has arrived.
     Decided,
@@ -195,7 +195,7 @@ impl Outcome {
             Some(Link::FeeOf(id)) => Some(("fee_of", text::id(id))),
             Some(Link::SeizedBy(id)) => Some(("seized_by", text::id(id))),
             Some(Link::ExchangeOf(id)) => Some(("exchange_of", text::id(id))),
-            // A correction's link stays in `detail`, because release 0.3 cannot parse a new word.
+            // Newer links stay in `detail`, because release 0.3 cannot parse a new word.
             _ => None,
         };
         let has_detail = link.is_none() && !receipt.detail.is_zero();

@@ -139,7 +139,7 @@ impl Withdrawals<'_> {
         }
         if found.sent.is_none() && is_new_order {
             let (status, blocked) = Box::pin(self.status_of(id.account())).await?;
-            if status == AccountStatus::Frozen || blocked.0.is_blocked {
+            if status == AccountStatus::Frozen || blocked.orders.is_blocked {
                 return Err(WithdrawalError::AccountFrozen);
             }
         }

@@ -51,7 +51,7 @@ impl<W: Write + Send> Parquet<W> {
         let columns = COLUMNS.map(|name| match name {
             "time" => Column::Time(Vec::new()),
             "amount" | "balance" => Column::Amount(Vec::new()),
-            "exchange_amount" => Column::OptionalAmount(Vec::new(), Vec::new()),
+            "exchange_amount" | "gross" | "fee" => Column::OptionalAmount(Vec::new(), Vec::new()),
             _ => Column::Text(Vec::new()),
         });
         let fields = COLUMNS.iter().zip(&columns).map(|(name, column)| match column {

@@ -52,6 +52,9 @@ impl<W: Write> Writer for Table<W> {
             let way = if line.movement.change.is_negative() { "to" } else { "from" };
             self.row(["", "", "", "", &format!("{} {way} {}", end.amount, end.label), ""])?;
         }
+        if let Some(label) = line.label() {
+            self.row(["", "", "", "", label, ""])?;
+        }
         if let Some(withdrawal) = &line.texts.withdrawal {
             self.row(["", "", "", "", &withdrawal.id, ""])?;
         }

@@ -12,7 +12,7 @@ use tributary_database::texts::{Subject, Texts};
 
 use super::{Summary, Sums, WriteError};
 use crate::actions::withdrawals::Withdrawals;
-use crate::show::line::read_other_end;
+use crate::show::line::{self, read_other_end};
 use crate::show::times::Zone;
 use crate::stores::texts;
 use crate::{Labels, Line};
@@ -112,6 +112,8 @@ impl Source {
             }
             other_ends.extend(try_join_all(reads).await?);
         }
+        let places: Vec<_> = page.iter().map(|it| line::place(&it.0)).collect();
+        let mut roles = Box::pin(self.labels.client().leg_roles(&places)).await?.into_iter();
         let (payments, mut parties): (Vec<_>, Vec<_>) =
             page.iter().map(|(it, _)| (it.entry.payment, it.counterparty)).unzip();
         parties.extend(other_ends.iter().flatten().map(|it| it.0));
@@ -138,7 +140,8 @@ impl Source {
                 && movement.entry.payment.reference.0 != [0; 16];
             let lacks_link = !self.are_linked
                 && Withdrawals::may_lack_link(&Subject::from(&movement.entry.payment), &texts);
-            let mut line = Line::with_other_end(&mut self.labels, movement, other_end).await?;
+            let role = roles.next().flatten();
+            let mut line = Line::with_other_end(&mut self.labels, movement, other_end, role).await?;
             line.texts = Texts { metadata: texts.metadata.filter(|_| with_metadata), ..texts };
             line.texts.is_missing |=
                 is_behind && is_hash || lacks_link || self.labels.lacks_names();

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
-use tributary_client::TimeMs;
+use tributary_client::{TimeMs, wall_clock};
 
 use super::{DAY_MS, DayOrTime, NS_PER_MS, iso, plus_hint};
 
@@ -42,6 +42,16 @@ impl Zone {
             DayOrTime::Day(midnight) => self.when_clocks_show(midnight.plus_ms(DAY_MS)),
             DayOrTime::Time(time) => time,
         }
+    }
+
+    /// As [`Zone::end`], if that is not in the future.
+    pub fn past_end(&self, of: DayOrTime) -> Result<TimeMs, String> {
+        let end = self.end(of);
+        if end > wall_clock() {
+            let advice = "give an earlier day or time, or read the account for its present balance";
+            return Err(format!("{} is still to come: {advice}", self.iso(end)));
+        }
+        Ok(end)
     }
 
     /// The first moment of the day that is `days` after the day of `time`.
@@ -141,6 +151,8 @@ mod tests {
             assert_eq!([0, 1].map(|days| zone.midnight(end.minus_ms(1), days)), [start, end]);
             assert_eq!(Ok(zone.end(first.parse().unwrap())), parse_time(&first));
         }
+        let past_end = |day: &str| Zone::UTC.past_end(day.parse().unwrap()).ok();
+        assert_eq!(["1970-01-01", "9999-01-01"].map(past_end), [Some(TimeMs::new(DAY_MS)), None]);
         for wrong in ["", "Berlin", "Etc/Unknown", "../UTC", "+14:01", " 01:00"] {
             assert!(wrong.parse::<Zone>().is_err(), "{wrong}");
         }

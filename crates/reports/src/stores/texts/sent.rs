@@ -33,7 +33,13 @@ impl SentTexts {
         }
     }
 
-    /// Only then does the payment wait for the database.
+    /// Only then does the request wait for the database. A transaction also waits for a long
+    /// reference, because an erasure finds that of its legs only through their attachments.
+    pub fn is_attached(&self, request: &Request) -> bool {
+        let is_transaction = request.terms().purpose.transaction().is_some();
+        self.has_attachment() || is_transaction && self.long_reference(request.payment()).is_some()
+    }
+
     pub const fn has_attachment(&self) -> bool {
         self.description.is_some() || self.metadata.is_some()
     }
@@ -52,16 +58,27 @@ impl SentTexts {
     pub fn before(&self, request: &Request) -> TextChanges {
         // Both spellings of a key have the same two hashes.
         let key = request.terms().key.and_then(|key| key.hashes().min());
+        let account = request.terms().purpose.transaction().map(|it| it.account);
+        let mut references = Vec::from_iter(self.long_reference(request.payment()));
+        for (leg, _) in request.transaction_legs() {
+            references.extend(self.long_reference(&leg));
+            // Between merchants each direction has its own key, and a reversal inherits the reference.
+            if leg.debit.is_merchant() && leg.credit.is_merchant() {
+                let back = Payment { debit: leg.credit, credit: leg.debit, ..leg };
+                references.extend(self.long_reference(&back));
+            }
+        }
         let attachments = (0..).zip(request.legs()).map(|(number, leg)| Attachment {
             submission: self.submission.leg(number),
             subject: Subject::from(&leg),
+            customer: account.filter(|it| it.is_user() && !Subject::from(&leg).account().is_user()),
             first_leg: request.payment().id,
             key: key.map(|hash| hash.to_be_bytes().to_vec()),
             description: self.description.clone(),
             metadata: self.metadata.clone(),
         });
         TextChanges {
-            references: self.long_reference(request.payment()).into_iter().collect(),
+            references,
             attachments: attachments.collect(),
             executions: Vec::new(),
         }
@@ -94,6 +111,13 @@ pub fn execution_of(own: PaymentId, result: &Result<Done, PayError>) -> Option<E
 pub async fn has_executed(client: &Client, payment: &Payment) -> Result<bool, AskError> {
     let subject = Subject::from(payment);
     Ok(recorded(client, payment.id, Some(subject.account())).await?.contains(&subject))
+}
+
+/// As [`has_executed`], and also for a transaction, whose record need not name its chain.
+pub async fn request_has_executed(client: &Client, request: &Request) -> Result<bool, AskError> {
+    let subject = Subject::from(request.payment());
+    let account = request.terms().purpose.transaction().map_or(subject.account(), |it| it.account);
+    Ok(recorded(client, subject.id, Some(account)).await?.contains(&subject))
 }
 
 /// The payments, holds and voids with this id on the chains of an account, or on all chains.

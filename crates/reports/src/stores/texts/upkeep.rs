@@ -3,15 +3,16 @@
 use futures_util::future::try_join_all;
 use thiserror::Error;
 use tributary_client::{
-    AccountId, AskError, Client, HistoryEntry, Link, PaymentId, TimeMs, Verdict, wall_clock,
+    AccountId, AskError, Client, HistoryEntry, PaymentId, TimeMs, Verdict, wall_clock,
 };
 use tributary_database::Database;
-use tributary_database::index::{Filter, Status};
+use tributary_database::index::{Entry, Filter, Status};
 use tributary_database::texts::{
     Execution, MerchantSubmission, OpenSubmission, Spool, Subject, TextChanges, inline_text,
 };
 
 use super::sent::recorded;
+use crate::stores::index::entries_of;
 
 const READS_MAX: usize = 32;
 const PAGE_ENTRIES: usize = 500;
@@ -74,9 +75,9 @@ async fn erase_history(
         let all = |_: &HistoryEntry| true;
         let page = client.payment_page(merchant, cursor.as_ref(), &always, PAGE_ENTRIES, &all);
         let (page, mut subjects) = (Box::pin(page).await?, Vec::new());
-        for (_, HistoryEntry { payment, receipt, .. }) in &page.entries {
-            subjects.push(Subject::from(payment));
-            if let Some(Link::CaptureOf(hold)) = receipt.link() {
+        for Entry { payment, hold, .. } in Box::pin(entries_of(client, &page.entries)).await? {
+            subjects.push(Subject::from(&payment));
+            if let Some(hold) = hold {
                 let hold = client.payment_at(payment.debit, hold).await?;
                 subjects.extend(hold.map(|(hold, _)| Subject::from(&hold)));
             }
