@@ -41,6 +41,8 @@ pub const RULES_WITH_CORRECTIONS: u64 = 9;
 pub const RULES_WITH_RECOVERY: u64 = 9;
 /// The first version under which a member can state the nodes of validators.
 pub const RULES_WITH_STATED_NODES: u64 = 9;
+/// The first version with transactions, reversals and credit lines.
+pub const RULES_WITH_TRANSACTIONS: u64 = 9;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -96,6 +98,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_corrections: bool,
     /// A payment can pass through dealers, and arrive in another currency.
     pub(crate) has_exchanges: bool,
+    /// Legs with several payers can be booked together, reversed, and paid on credit.
+    pub(crate) has_transactions: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
     /// Accounts can have several signers, and their keys can change.
@@ -162,6 +166,7 @@ impl RulesVersion {
             has_returns: version >= 8,
             has_corrections: version >= RULES_WITH_CORRECTIONS,
             has_exchanges: version >= 8,
+            has_transactions: version >= RULES_WITH_TRANSACTIONS,
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
             has_clearing: version >= RULES_WITH_CLEARING,

@@ -1,4 +1,4 @@
-//! What [`Terms`] add to a payment: idempotency keys, holds, refunds and splits.
+//! What [`Terms`] add to a payment: idempotency keys, holds, refunds, splits and transactions.
 //!
 //! [`crate::execute::entry`] looks up the key, and calls the module for the payment's purpose.
 //! Exchanges are in [`crate::features::exchange`].
@@ -9,9 +9,11 @@ mod holds;
 mod issuer_keys;
 mod keys;
 mod refunds;
+mod reversals;
 mod splits;
 mod state;
 mod tags;
+mod transactions;
 
 use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
@@ -20,6 +22,7 @@ pub(crate) use self::holds::Holds;
 pub use self::holds::{AccountHolds, Hold};
 pub use self::keys::{KeptKey, KeyScope};
 pub use self::refunds::{RefundedPayment, refund_account, refund_time};
+pub use self::reversals::{reversal_account, reversible};
 pub(crate) use self::state::TermsState;
 pub(crate) use self::tags::KeyTags;
 
@@ -39,6 +42,7 @@ impl Core {
             && (version.has_compliance || !terms.are_for_policies())
             && (version.has_split_captures || !terms.purpose.is_split_capture())
             && (version.has_exchanges || terms.purpose.exchange().is_none())
+            && (version.has_transactions || terms.purpose.transaction().is_none())
             && (version.has_cancellations || terms.cancellation.is_none())
     }
 
@@ -63,6 +67,9 @@ impl Core {
             }
             if let Purpose::Refund(refund) = &entry.terms.purpose {
                 self.add_reads_of_refund(refund.original.record.parse().ok(), reads);
+            }
+            if let Some(reversal) = entry.terms.purpose.reversal() {
+                self.add_reads_of_reversal(reversal, reads);
             }
             if let Purpose::Exchange(exchange) = &entry.terms.purpose {
                 self.add_reads_of_quotes(&exchange.quotes, reads);

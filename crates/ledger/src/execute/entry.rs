@@ -9,9 +9,9 @@
 //! outlives the key which answers it is retired, so that the same request cannot pay afterwards.
 //! A cancellation takes the same path, with a refusal in place of the purpose.
 
-use tributary_chain::terms::{Purpose, Terms};
+use tributary_chain::terms::{Purpose, Terms, TransactionTerms};
 use tributary_types::payment::Payment;
-use tributary_types::{OutcomeCode, PaymentKind, Receipt};
+use tributary_types::{AccountId, OutcomeCode, PaymentKind, Receipt};
 
 use crate::execute::block::Block;
 use crate::execute::movement::Movement;
@@ -118,7 +118,7 @@ impl Ledger {
         let core = &mut self.core;
         match purpose {
             // These check later whether an earlier payment waits for clearing headroom.
-            Purpose::Plain | Purpose::Exchange(_) => {}
+            Purpose::Plain | Purpose::Exchange(_) | Purpose::Transaction(_) => {}
             // A void must not overtake a capture that a pause has refused.
             Purpose::Void(_) if core.is_hold_paused(context.payment) => {
                 core.check_headroom_queue(context)?;
@@ -131,6 +131,9 @@ impl Ledger {
         }
         match (purpose, &mut self.chain_state) {
             (Purpose::Plain, _) => self.pay(block, context),
+            (Purpose::Transaction(terms), _) => {
+                self.transact(block, context, terms, fingerprint, is_proved)
+            }
             (_, ChainState::Hf(_)) => Err(OutcomeCode::WrongChain.into()),
             (Purpose::Exchange(exchange), ChainState::User(user)) => {
                 user.exchange(core, block, context, (exchange, is_proved), fingerprint)
@@ -154,7 +157,8 @@ impl Ledger {
         }
     }
 
-    /// Checks kind, chain, asset, authority and amount. A plain payment and an exchange do that themselves.
+    /// Checks kind, chain, asset, authority and amount. Plain payments, exchanges and transactions do that
+    /// themselves.
     fn check_purpose(
         &self,
         context: &PaymentContext<'_>,
@@ -166,7 +170,7 @@ impl Ledger {
             && payment.debit.is_user();
         // Only the merchant's institution ends a hold early. Else it would guarantee nothing.
         let (kind, sponsored) = match purpose {
-            Purpose::Plain | Purpose::Exchange(_) => return Ok(()),
+            Purpose::Plain | Purpose::Exchange(_) | Purpose::Transaction(_) => return Ok(()),
             Purpose::Refund(_) if is_return => (PaymentKind::Transfer, payment.debit),
             Purpose::Refund(_) => (PaymentKind::Refund, payment.debit),
             Purpose::Hold { .. } | Purpose::Split(_) => (PaymentKind::Payment, payment.debit),
@@ -212,9 +216,14 @@ impl Ledger {
 fn item_with_terms(context: &PaymentContext<'_>, terms: &Terms, content: Fingerprint) -> Item {
     let payment = context.payment;
     let (debit, credit) = terms.parties(payment);
-    Item {
-        has_new_key: terms.key.is_some(),
-        further_legs: terms.further_legs(),
-        ..Item::payment(&Payment { debit, credit, ..*payment }, content, context.institution)
-    }
+    let item = Item::payment(&Payment { debit, credit, ..*payment }, content, context.institution);
+    // Nothing of a transaction is ever pending, so it need not wait while its slot prepares to move.
+    let payee = terms.purpose.transaction().map_or(item.payee, second_customer);
+    Item { payee, has_new_key: terms.key.is_some(), further_legs: terms.further_legs(), ..item }
+}
+
+#[inline(never)]
+fn second_customer(terms: &TransactionTerms) -> Option<AccountId> {
+    let mut parties = terms.legs.iter().flat_map(|leg| [leg.payer, leg.payee]);
+    parties.find(|it| it.is_user() && *it != terms.account)
 }

@@ -4,7 +4,9 @@ use tributary_routing::RouteTable;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, Amount, ChainId, OutcomeCode, PaymentKind};
 
+use crate::genesis::ChainKind;
 use crate::refusal::Refusal;
+use crate::state::Core;
 use crate::state::rules::Rules;
 
 /// A payment's kind and accounts, classified. Each movement runs on one kind of chain.
@@ -110,6 +112,17 @@ impl HfMovement {
     }
 }
 
+impl Core {
+    /// Checks that this chain keeps the balance of a customer or merchant.
+    pub(crate) fn check_home(&self, account: AccountId) -> Result<(), Refusal> {
+        match (account.class(), self.rules.kind) {
+            (AccountClass::User, ChainKind::User) => check_user_slot(account, &self.rules),
+            (AccountClass::Hf, ChainKind::Hf) => check_hf_slot(account, &self.rules),
+            _ => Err(OutcomeCode::WrongChain.into()),
+        }
+    }
+}
+
 pub(crate) fn user_chain_of(account: AccountId, routes: &RouteTable) -> Option<ChainId> {
     account.slot().map(|slot| routes.chain_of(slot))
 }
@@ -132,7 +145,7 @@ fn check_owner(owner: Option<ChainId>, rules: &Rules) -> Result<(), Refusal> {
     Err(Refusal { code: OutcomeCode::Moved, detail })
 }
 
-fn check_issuer(account: AccountId, rules: &Rules) -> Result<(), Refusal> {
+pub(crate) fn check_issuer(account: AccountId, rules: &Rules) -> Result<(), Refusal> {
     if account.home_chain() == Some(rules.chain) {
         Ok(())
     } else {

@@ -5,11 +5,12 @@
 //! consensus. Each step lists every plan: a new plan does not compile until it has chosen its checks.
 //!
 //! Money that skips checks gets its permit from [`exemptions`]. [`hf`] has the same two steps for
-//! the HF chain.
+//! the HF chain, and [`transaction`] for legs with several payers.
 
 mod book;
 mod exemptions;
 pub(crate) mod hf;
+mod transaction;
 
 use std::slice::from_ref;
 

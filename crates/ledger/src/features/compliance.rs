@@ -6,6 +6,7 @@
 //! | [`profiles`] | a customer's level and tags, and what it has paid and received in the day and month |
 //! | [`checks`] | applies the policies to a payment |
 //! | [`exchanges`] | applies them to both ends and to each leg of an exchange |
+//! | [`transactions`] | applies them to each payer and payee of a transaction |
 //! | [`fees`] | checks and books the fees that they demand |
 //! | [`charges`] | keeps the cost of a payment to another chain open until the reply |
 //! | [`embargoes`] | applies the cluster's policies to issues, and its embargoes to what was accepted earlier |
@@ -26,6 +27,7 @@ mod legal_orders;
 mod profiles;
 mod read;
 mod restrictions;
+mod transactions;
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::compliance::InstitutionQuota;
@@ -41,6 +43,7 @@ pub use self::read::{
     AccountCompliance, ComplianceAnswer, ComplianceQuery, ComplianceView, OrdersPage, Totals,
 };
 pub use self::restrictions::Restriction;
+pub(crate) use self::transactions::TransactionWrites;
 pub use crate::features::exchange::dealers::Dealers;
 pub use legal_orders::ExecutedOrder;
 

@@ -226,14 +226,17 @@ fn check_batch_limits(batch: &Batch) -> Result<TermsSummary, AdmissionError> {
     }
     check_count("bytes of terms", terms.bytes_max, BATCH_TERMS_BYTES_MAX)?;
     // Each quote counts as an additional leg.
-    if terms.further_legs == 0 {
+    if terms.further_legs == 0 && terms.needed_version <= RULES_OF_THIRD_RELEASE {
         return Ok(terms);
     }
-    let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
+    let legs = batch.terms.iter().map(|entry| match entry.terms.purpose.transaction() {
+        Some(it) => it.legs.len().max(it.reversal.as_ref().map_or(0, |it| it.originals.len())),
+        None => entry.terms.further_legs() + 1,
+    });
     let quotes =
         batch.terms.iter().filter_map(|it| Some(it.terms.purpose.exchange()?.quotes.len()));
     check_count("quotes in one exchange", quotes.max().unwrap_or(0), QUOTES_MAX)?;
-    check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)?;
+    check_count("legs in one split", legs.max().unwrap_or(0), SPLIT_LEGS_MAX)?;
     Ok(terms)
 }
 

@@ -5,7 +5,7 @@
 //! the sender could have withheld the payment anyway.
 
 use tributary_chain::terms::Terms;
-use tributary_types::{Amount, OutcomeCode, PaymentKind, Receipt};
+use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Receipt};
 
 use super::{KeptKey, KeyScope};
 use crate::execute::movement::Movement;
@@ -24,7 +24,11 @@ impl Ledger {
         cause: u16,
         own: Option<KeptKey>,
     ) -> Result<Receipt, Refusal> {
-        self.check_cancellation(context, terms)?;
+        let sponsored = self.check_cancellation(context, terms)?;
+        // A suspended member may cancel too.
+        if sponsored.institution() != context.institution {
+            self.core.check_sponsor_or_successor(context.institution, sponsored)?;
+        }
         let code = OutcomeCode::RegistryConflict;
         let alias = terms.key.and_then(|key| key.alias.filter(|alias| *alias != key.hash));
         if let Some((alias, own)) = alias.zip(own) {
@@ -37,13 +41,16 @@ impl Ledger {
         Ok(Receipt::refused(code, Amount::new(cause.into())))
     }
 
-    /// Only the chain that would execute the payment cancels it, and only for who may send it.
+    /// Only the chain that would execute the payment cancels it. Returns the account for which the sender must act.
     fn check_cancellation(
         &self,
         context: &PaymentContext<'_>,
         terms: &Terms,
-    ) -> Result<(), Refusal> {
+    ) -> Result<AccountId, Refusal> {
         let (payment, core) = (context.payment, &self.core);
+        if let Some(transaction) = terms.purpose.transaction() {
+            return core.check_home(transaction.account).map(|()| transaction.sender());
+        }
         match (Movement::of(payment)?, &self.chain_state) {
             // The slot was checked before the id, and a migrated customer keeps its old issuer.
             (Movement::User(_), ChainState::User(_)) if core.shape.has_moves() => {}
@@ -58,10 +65,6 @@ impl Ledger {
             None => (payer, payer == payment.debit || payment.debit.is_merchant()),
         };
         ensure(fits_purpose, OutcomeCode::KindMismatch)?;
-        // A suspended member may cancel too.
-        if sponsored.institution() == context.institution {
-            return Ok(());
-        }
-        core.check_sponsor_or_successor(context.institution, sponsored)
+        Ok(sponsored)
     }
 }

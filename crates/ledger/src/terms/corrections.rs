@@ -9,7 +9,7 @@ use tributary_chain::terms::RefundTerms;
 use tributary_types::payment::Payment;
 use tributary_types::{Link, OutcomeCode, PaymentId, PaymentKind, Receipt, TimeMs};
 
-use super::refunds::{REBOOKED_LEG, RefundedPayment, is_opposite, refundable};
+use super::refunds::{REBOOKED_LEG, RefundedPayment, is_opposite, refund_account, refundable};
 use crate::execute::block::Block;
 use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
@@ -81,7 +81,7 @@ impl Core {
         let is_rebooking = payment.kind == PaymentKind::Redeem;
         let is_lost = self.epochs().check(&proved.header).is_err();
         ensure(is_lost == is_rebooking, OutcomeCode::NotRefundable)?;
-        let original = refundable(proved).ok_or(OutcomeCode::NotRefundable)?;
+        let original = refundable(proved, &self.rules.version).ok_or(OutcomeCode::NotRefundable)?;
         let (counted, since) = if is_rebooking {
             let content = |it: &Payment| (it.kind, it.debit, it.credit, it.asset, it.amount);
             // A lost rebooking proves nothing, because the first proof counts again.
@@ -95,8 +95,8 @@ impl Core {
             ensure(may_return && is_opposite(&original, payment), OutcomeCode::NotRefundable)?;
             (original, proved.header.time)
         };
-        let since = since.plus_ms(RETURNABLE_MS);
-        Ok((original.id, self.sum_after(payment, (counted, since), *refunded_before, time)?))
+        let (since, payer) = (since.plus_ms(RETURNABLE_MS), refund_account(&counted));
+        Ok((original.id, self.sum_after(payment, (counted, since), payer, *refunded_before, time)?))
     }
 
     /// As any `issue` to another institution, a return is also tested as the payment that it could replace.

@@ -17,6 +17,7 @@ use tributary_types::{
     SignatureCheck, Slot, SlotRange, TimeMs, canonical,
 };
 
+use super::reversals::anchor_of_all;
 use crate::collections::expiring::Entry;
 use crate::execute::block::Block;
 use crate::execute::movement::UserMovement;
@@ -28,6 +29,7 @@ use crate::limits::{GROUP_ROWS_MAX, REFUNDED_MAX};
 use crate::outcome::{Subject, outcome_leaf, receipts_root};
 use crate::refusal::{Refusal, RuleBroken, ensure};
 use crate::resharding::{ROWS_COUNTED_MAX, ShapeMessage, SlotRow, of_payers};
+use crate::rules_version::RulesVersion;
 use crate::sealed::{LogId, Read, Record, RecordKey, Search};
 use crate::shape::Group;
 use crate::state::Core;
@@ -41,7 +43,7 @@ pub(super) const REBOOKED_LEG: u16 = u16::MAX;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefundedPayment {
     pub id: PaymentId,
-    /// The payment's [`refund_account`].
+    /// The payment's [`refund_account`] or [`reversal_account`](crate::reversal_account).
     pub payer: AccountId,
     /// The payee, which gives the money back.
     pub merchant: AccountId,
@@ -75,9 +77,14 @@ pub fn refund_account(payment: &Payment) -> AccountId {
     if payment.kind != PaymentKind::Transfer || !payment.credit.is_user() {
         return payment.debit;
     }
+    account_beside(payment.credit, payment)
+}
+
+/// An id with the slot and institution of `customer`, whose serial is a hash of the payment's accounts.
+pub(super) fn account_beside(customer: AccountId, payment: &Payment) -> AccountId {
     const SERIAL: u128 = (1 << 80) - 1;
     let hash = Domain::Terms.hash_value(&(payment.debit, payment.credit)).short();
-    let derived = AccountId::from_u128(payment.credit.get() & !SERIAL | hash & SERIAL);
+    let derived = AccountId::from_u128(customer.get() & !SERIAL | hash & SERIAL);
     derived.expect("a user can have any serial")
 }
 
@@ -141,7 +148,7 @@ impl UserChain {
     ) -> Result<Receipt, Refusal> {
         ensure(is_proved, OutcomeCode::ProofInvalid)?;
         let (refund, proved) = (context.payment, &terms.original);
-        let original = refundable(proved).map(|it| (it, proved.header.time));
+        let original = refundable(proved, &core.rules.version).map(|it| (it, proved.header.time));
         let sum = core.check_refund(refund, original, terms.refunded_before, block.time)?;
         let receipt = match refund.kind {
             PaymentKind::Transfer => self.pay(core, block, UserMovement::UserToUser, context)?,
@@ -152,8 +159,13 @@ impl UserChain {
     }
 }
 
-/// The proved payment, if it is committed, and neither a seizure nor a leg of an exchange.
-pub(super) fn refundable(proved: &ProvedPayment) -> Option<Payment> {
+/// The proved payment, if it is committed, and no seizure, loan, repayment, or leg of an exchange or reversal.
+pub(super) fn refundable(proved: &ProvedPayment, version: &RulesVersion) -> Option<Payment> {
+    if version.has_transactions
+        && let Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)) = proved.receipt.link()
+    {
+        return None;
+    }
     let is_excluded =
         matches!(proved.receipt.link(), Some(Link::SeizedBy(_) | Link::ExchangeOf(_)));
     proved.record.parse().ok().filter(|_| proved.receipt.code.is_committed() && !is_excluded)
@@ -185,18 +197,21 @@ impl Core {
         time: TimeMs,
     ) -> Result<RefundedPayment, Refusal> {
         let original = original.filter(|(it, _)| is_opposite(it, refund));
-        self.sum_after(refund, original.ok_or(OutcomeCode::NotRefundable)?, refunded_before, time)
+        let original = original.ok_or(OutcomeCode::NotRefundable)?;
+        self.sum_after(refund, original, refund_account(&original.0), refunded_before, time)
     }
 
     /// Adds the amount of `refund` to the sum of a payment, if its period, its rest and the table allow that.
+    /// The sum is kept under `payer`.
     pub(super) fn sum_after(
         &self,
         refund: &Payment,
         (original, block_time): (Payment, TimeMs),
+        payer: AccountId,
         refunded_before: Option<Amount>,
         time: TimeMs,
     ) -> Result<RefundedPayment, Refusal> {
-        let (id, payer, merchant) = (original.id, refund_account(&original), original.credit);
+        let (id, merchant) = (original.id, original.credit);
         let paid = refund_time(&original, block_time);
         if paid <= self.refund_cutoff(time, |slots| slots.has_user(payer)) {
             return Err(OutcomeCode::RefundPeriodOver.into());
@@ -320,7 +335,7 @@ impl Ledger {
         self.core.search_refunded(payer, payment, self.time_for_sealed(payer, cutoff))
     }
 
-    /// For each entry: whether it is a refund whose proof holds. All signatures are verified
+    /// For each entry: whether it is a refund or reversal whose proof holds. All signatures are verified
     /// together, and equal ones once.
     pub(crate) fn verify_refund_proofs(
         &self,
@@ -337,7 +352,10 @@ impl Ledger {
         };
         let needed = list.iter().map(|entry| {
             let purpose = &entry.terms.purpose;
-            let proved = purpose.refunded().filter(|_| has_first_leg(purpose))?;
+            let proved = match purpose.reversal() {
+                Some(reversal) => anchor_of_all(reversal)?,
+                None => purpose.refunded().filter(|_| has_first_leg(purpose))?,
+            };
             Some(self.signatures_of(proved)?.into_iter().map(&mut place_of).collect())
         });
         let needed: Vec<Option<Vec<usize>>> = needed.collect();

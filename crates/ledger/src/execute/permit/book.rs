@@ -3,12 +3,14 @@
 use std::mem::replace;
 use std::slice::from_ref;
 
+use tributary_types::payment::Payment;
 use tributary_types::{Amount, ExchangeStep, Link, OutcomeCode, PaymentId, Position, Receipt};
 
 use super::{Booking, Legs, Permit, Row, Rows, TOKEN};
 use crate::execute::block::Block;
 use crate::execute::payment::moved;
 use crate::state::Core;
+use crate::state::id_window::Fingerprint;
 use crate::user::UserChain;
 
 const CHECKED: &str = "the accounts and totals were checked for the permit";
@@ -37,14 +39,14 @@ impl UserChain {
             Booking::Hold(until) => core.add_hold(TOKEN, rows.0.number(), payment, until),
             Booking::Split(legs) => {
                 let link = Link::LegOf(payment.id).to_detail();
-                self.post_legs(core, block, payment.id, legs, link, |_, _, leg| Some(leg_rows[leg]))
+                self.post_own_first(core, block, payment.id, legs, link, |_, _, leg| Some(leg_rows[leg]))
             }
             Booking::Exchange(legs, peer) => {
                 if let Some(peer) = peer {
                     self.send_legs(TOKEN, core, peer, legs.all);
                 }
                 let link = ExchangeStep::Accepted.to_detail(payment.id);
-                self.post_legs(core, block, payment.id, legs, link, |this, core, leg| {
+                self.post_own_first(core, block, payment.id, legs, link, |this, core, leg| {
                     this.rows_of_exchange_leg(core, &legs.all[leg], peer)
                 })
             }
@@ -61,9 +63,8 @@ impl UserChain {
         receipt
     }
 
-    /// Posts the submitted leg and returns its receipt. The others become the block's next late
-    /// outcomes, under ids of their own. Every receipt gets `detail`, which links them.
-    fn post_legs(
+    /// Posts the submitted leg, then the others. Every receipt gets `detail`, which links them.
+    fn post_own_first(
         &mut self,
         core: &mut Core,
         block: &mut Block,
@@ -72,24 +73,18 @@ impl UserChain {
         detail: Amount,
         rows_of: impl Fn(&Self, &Core, usize) -> Option<Rows>,
     ) -> Receipt {
-        let mut post = |core: &mut Core, block: &Block, index: usize, position| {
+        let all = legs.all.iter().enumerate().map(|(index, leg)| (index, leg, detail));
+        let own = all.clone().find(|it| it.1.id == submitted);
+        let all = own.into_iter().chain(all.filter(|it| it.1.id != submitted));
+        post_legs(core, block, (submitted, legs.fingerprint), all, |core, block, index, position| {
             let rows = rows_of(self, core, index).expect(CHECKED);
-            Receipt { detail, ..self.post(core, block, rows, legs.all[index].amount, position) }
-        };
-        let own = legs.all.iter().position(|leg| leg.id == submitted).expect(CHECKED);
-        let own_receipt = post(core, block, own, block.position());
-        for (index, leg) in legs.all.iter().enumerate().filter(|(index, _)| *index != own) {
-            let (position, content) = (block.late_position(), legs.fingerprint.of_further_legs());
-            let receipt = post(core, block, index, position);
-            core.window.insert(leg.id, content, receipt.code, position, None);
-            block.record_late(leg.into(), receipt);
-        }
-        own_receipt
+            self.post(core, block, rows, legs.all[index].amount, position)
+        })
     }
 
     /// Debits one row, credits the other, and adds the entry at `position` to both histories.
     #[inline(always)]
-    fn post(
+    pub(super) fn post(
         &mut self,
         core: &mut Core,
         block: &Block,
@@ -131,6 +126,29 @@ impl UserChain {
         };
         moved(OutcomeCode::Committed, previous_debit, previous_credit)
     }
+}
+
+/// Posts legs in the given order, each with its index for `post` and the detail of its receipt. Returns
+/// the receipt of the submitted one. The others become the block's next late outcomes, under ids of their own.
+pub(super) fn post_legs<'a>(
+    core: &mut Core,
+    block: &mut Block,
+    (submitted, fingerprint): (PaymentId, Fingerprint),
+    legs: impl Iterator<Item = (usize, &'a Payment, Amount)>,
+    mut post: impl FnMut(&mut Core, &Block, usize, Position) -> Receipt,
+) -> Receipt {
+    let mut own = None;
+    for (index, leg, detail) in legs {
+        if leg.id == submitted {
+            own = Some(Receipt { detail, ..post(core, block, index, block.position()) });
+            continue;
+        }
+        let (position, content) = (block.late_position(), fingerprint.of_further_legs());
+        let receipt = post(core, block, index, position);
+        core.window.insert(leg.id, content, receipt.code, position, None);
+        block.record_late(leg.into(), Receipt { detail, ..receipt });
+    }
+    own.expect("one leg is the submitted payment")
 }
 
 /// Adds to one total of an account. Returns the position of the previous entry in its history.

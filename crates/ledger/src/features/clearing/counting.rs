@@ -143,7 +143,7 @@ impl Core {
         Ok(())
     }
 
-    /// Checks that payments of one payer and asset fit the headroom together, without taking it.
+    /// Checks that payments of one institution and asset fit the headroom together, without taking it.
     pub(crate) fn check_headroom(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
         let flows = legs.iter().filter_map(Flow::of);
         let Some(all) = flows.reduce(|sum, leg| Flow { amount: sum.amount + leg.amount, ..sum })
@@ -243,7 +243,7 @@ impl Core {
     }
 
     /// The payee's payments wait too, if they can be in this batch and may need this money.
-    fn postpone(&mut self, &Payment { debit, credit, .. }: &Payment) {
+    pub(crate) fn postpone(&mut self, &Payment { debit, credit, .. }: &Payment) {
         let is_proxy = debit.class() == AccountClass::User && credit.class() == AccountClass::Hf;
         let payee = Some(credit).filter(|_| credit.has_sponsor_of(debit) && !is_proxy);
         let accounts = payee.into_iter().chain([routing_account(debit, credit)]);

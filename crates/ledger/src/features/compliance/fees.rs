@@ -63,27 +63,39 @@ impl UserChain {
         ruling: &Ruling,
     ) -> Result<DueFees, Refusal> {
         let (payment, sum) = (context.payment, ruling.fee_sum());
-        // The institution of an account without keys can debit it anyway.
-        let unsigned = core.accounts.row(payer).owner.map(|_| Amount::ZERO);
-        let most = context.terms.and_then(|(terms, _)| terms.fee_max).or(unsigned);
-        if most.is_some_and(|most| sum > most) {
-            return Err(Refusal { code: OutcomeCode::FeeAboveMaximum, detail: sum });
-        }
+        core.check_fee_maximum(context, payer, sum)?;
         let total = sum_of(legs).checked_add(sum).ok_or(OutcomeCode::AmountOverflow)?;
         core.debits_after(payer, total)?;
+        // The other legs may pay the same merchant as a fee.
+        let due = self.due_fees(core, block, (payment, payer), ruling, (legs.len(), 0), Some(total))?;
+        let all: Vec<_> = legs.iter().chain(due.fees.iter().map(|(leg, _)| leg)).copied().collect();
+        core.check_headroom(&all)?;
+        Ok(due)
+    }
+
+    /// Checks the ids of the fees that follow so many legs and earlier fees, and their room in the block.
+    /// Each fee's merchant must be able to receive `income`.
+    pub(super) fn due_fees(
+        &self,
+        core: &Core,
+        block: &Block,
+        (payment, payer): (&Payment, u32),
+        ruling: &Ruling,
+        (legs, earlier): (usize, usize),
+        income: Option<Amount>,
+    ) -> Result<DueFees, Refusal> {
         let mut fees = Vec::new();
-        for (number, fee) in (0..).zip(&ruling.fees) {
+        for (number, fee) in (0..u16::MAX).skip(earlier).zip(&ruling.fees) {
             let leg = fee_of(payment, number, fee.merchant, fee.amount);
             let proxy = self.proxies.credit_row(fee.merchant, None)?;
-            // The other legs may pay the same merchant.
-            self.proxies.row(proxy).after_payment(total)?;
+            if let Some(income) = income {
+                self.proxies.row(proxy).after_payment(income)?;
+            }
             ensure(core.window.content_of(leg.id).is_none(), OutcomeCode::IdReused)?;
             fees.push((leg, proxy));
         }
-        let late = (block.late_count() + legs.len() + fees.len()) as u64 + self.waiting_refunds;
+        let late = (block.late_count() + legs + earlier + fees.len()) as u64 + self.waiting_refunds;
         ensure(late <= LATE_OUTCOMES_WITH_FEES_MAX + 1, OutcomeCode::LimitReached)?;
-        let all: Vec<_> = legs.iter().chain(fees.iter().map(|(leg, _)| leg)).copied().collect();
-        core.check_headroom(&all)?;
         Ok(DueFees { of: payment.id, payer, fees, own: core.own_fee(ruling).map(|it| it.amount) })
     }
 
@@ -104,6 +116,21 @@ impl UserChain {
 }
 
 impl Core {
+    pub(super) fn check_fee_maximum(
+        &self,
+        context: &PaymentContext<'_>,
+        payer: u32,
+        sum: Amount,
+    ) -> Result<(), Refusal> {
+        // The institution of an account without keys can debit it anyway.
+        let unsigned = self.accounts.row(payer).owner.map(|_| Amount::ZERO);
+        let most = context.terms.and_then(|(terms, _)| terms.fee_max).or(unsigned);
+        if most.is_some_and(|most| sum > most) {
+            return Err(Refusal { code: OutcomeCode::FeeAboveMaximum, detail: sum });
+        }
+        Ok(())
+    }
+
     /// Applies the cluster's policies to the institution's own fee: as a payment, and as a part of the payment that
     /// causes it. If they refuse either, the fee is waived. Otherwise it needs their approvals.
     #[inline(never)]

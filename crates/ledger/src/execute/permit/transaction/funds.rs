@@ -1,0 +1,208 @@
+//! Runs the legs of a transaction on copies of the balances, and adds the loans that they need.
+//!
+//! Each leg must be covered in its turn, so no history shows a balance below zero.
+
+use tributary_chain::terms::Funding;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Reference};
+
+use super::{Posting, TransactionPermit};
+use crate::execute::party::{Party, PartyRow as _};
+use crate::execute::permit::{Row, fits};
+use crate::ledger::ChainState;
+use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::account::credits_after;
+use crate::state::proxy::GRANTS_ONLY;
+use crate::user::UserChain;
+
+/// One account of a transaction, after the legs so far.
+pub(super) struct Purse {
+    pub(super) id: AccountId,
+    pub(super) row: Row,
+    pub(super) party: Party,
+    kind: PurseKind,
+    /// What is not held. A proxy starts with none: what it lacks is added to `from_float`.
+    money: u128,
+    pub(super) from_float: u128,
+    pub(super) borrowed: u128,
+    received: u128,
+    paid: u128,
+    /// Whether all that it pays asks for credit.
+    on_credit: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PurseKind {
+    /// Its balance and its debt are on this chain.
+    Home,
+    Proxy,
+    /// A proxy whose income an order may block.
+    GrantsOnly,
+}
+
+impl Purse {
+    /// `None` if the chain has no such account, or only a pointer.
+    fn find(chain: &ChainState, core: &Core, id: AccountId) -> Option<Self> {
+        let (row, party, kind, money) = match chain {
+            _ if !id.is_merchant() => {
+                let row = core.accounts.debit_row(id, None).ok()?;
+                let party = core.accounts.row(row).party();
+                (Row::Account(row), party, PurseKind::Home, core.unheld(row).get())
+            }
+            ChainState::Hf(hf) => {
+                let row = hf.merchants.find(id)?;
+                let merchant = hf.merchants.row(row);
+                (Row::Proxy(row), merchant.party(), PurseKind::Home, merchant.available().get())
+            }
+            ChainState::User(user) => {
+                let row = user.proxies.find(id)?;
+                let proxy = user.proxies.row(row);
+                let is_under_order = proxy.float == GRANTS_ONLY;
+                let kind = if is_under_order { PurseKind::GrantsOnly } else { PurseKind::Proxy };
+                (Row::Proxy(row), proxy.party(), kind, 0)
+            }
+        };
+        let (from_float, borrowed, received, paid, on_credit) = (0, 0, 0, 0, true);
+        Some(Self { id, row, party, kind, money, from_float, borrowed, received, paid, on_credit })
+    }
+
+    fn debt(&self, core: &Core) -> Amount {
+        Amount::new(core.debt_of(self.row.number(), self.id).get() + self.borrowed)
+    }
+
+    /// A proxy's money is checked after the last leg.
+    fn check_free(&self, core: &Core, need: u128) -> Result<(), Refusal> {
+        if self.kind != PurseKind::Home {
+            return Ok(());
+        }
+        let unblocked = core.compliance.restrictions.unblocked(self.id, Amount::new(self.money));
+        let free = unblocked.checked_sub(self.debt(core)).unwrap_or_default();
+        if need > free.get() { Err(Refusal::insufficient(free)) } else { Ok(()) }
+    }
+}
+
+impl TransactionPermit {
+    /// The place of the account's purse. Each account is looked up once.
+    pub(super) fn purse(&mut self, chain: &ChainState, core: &Core, id: AccountId) -> Option<usize> {
+        self.purses.iter().position(|it| it.id == id).or_else(|| {
+            self.purses.push(Purse::find(chain, core, id)?);
+            Some(self.purses.len() - 1)
+        })
+    }
+
+    pub(super) fn check_funds(&mut self, chain: &ChainState, core: &Core) -> Result<(), Refusal> {
+        let mut place = 0;
+        while let Some(&leg) = self.postings.get(place) {
+            let need = leg.payment.amount.get().saturating_add(self.fees_due_with(place));
+            if !leg.is_held()
+                && let Err(short) = self.purses[leg.payer].check_free(core, need)
+            {
+                let loan = self.loan(core, &leg, need).ok_or(short)?;
+                // A debtor may have the money, which only a leg on credit can spend.
+                if !loan.amount.is_zero() {
+                    let posting = self.posting(chain, core, &loan, None).ok();
+                    let posting = posting.filter(|_| core.may_lend(&loan)).ok_or(short)?;
+                    self.purses[posting.payer].check_free(core, loan.amount.get())?;
+                    self.apply(&posting, loan.amount.get());
+                    self.purses[leg.payer].borrowed += loan.amount.get();
+                    self.postings.insert(place, posting);
+                    place += 1;
+                }
+            }
+            self.apply(&leg, need);
+            place += 1;
+        }
+        Ok(())
+    }
+
+    /// A payer's fees are due with its last leg that has no hold.
+    fn fees_due_with(&self, place: usize) -> u128 {
+        let payer = self.postings[place].payment.debit;
+        let fees = self.writes.fees().filter(|fee| fee.debit == payer);
+        let sum = fees.fold(0, |sum: u128, fee| sum.saturating_add(fee.amount.get()));
+        let pays = |it: &Posting| it.payment.debit == payer && !it.is_held();
+        if sum > 0 && self.postings.iter().rposition(pays) == Some(place) { sum } else { 0 }
+    }
+
+    /// `None` if the leg asks for no credit, or its payer has too little.
+    fn loan(&self, core: &Core, leg: &Posting, need: u128) -> Option<Payment> {
+        if leg.funding != Some(Funding::Credit) {
+            return None;
+        }
+        let borrower = &self.purses[leg.payer];
+        let (credit, money, debt) = (borrower.id, Amount::new(borrower.money), borrower.debt(core));
+        let (debit, amount) = core.loan_for(credit, Amount::new(need), money, debt)?;
+        let kind = if credit.is_user() { PaymentKind::Payout } else { PaymentKind::Transfer };
+        let id = self.id.leg(u16::try_from(self.postings.len()).ok()?);
+        let (asset, reference) = (leg.payment.asset, Reference([0; 16]));
+        Some(Payment { id, kind, debit, credit, asset, amount, reference })
+    }
+
+    /// Takes `need` from the payer, and gives the leg's amount to the payee.
+    fn apply(&mut self, leg: &Posting, need: u128) {
+        let payer = &mut self.purses[leg.payer];
+        payer.paid = payer.paid.saturating_add(need);
+        if !leg.is_held() {
+            payer.from_float += need.saturating_sub(payer.money);
+            payer.money = payer.money.saturating_sub(need);
+            payer.on_credit &= leg.funding == Some(Funding::Credit);
+        }
+        let (payee, amount) = (&mut self.purses[leg.payee], leg.payment.amount.get());
+        payee.received += amount;
+        if payee.kind != PurseKind::GrantsOnly {
+            payee.money = payee.money.saturating_add(amount);
+        }
+    }
+
+    /// Checks that no total overflows with all legs, loans and fees.
+    pub(super) fn check_totals(&mut self, chain: &ChainState, core: &Core) -> Result<(), Refusal> {
+        let fees: Vec<_> = self.writes.fees().map(|fee| (fee.credit, fee.amount.get())).collect();
+        for (merchant, amount) in fees {
+            let place = self.purse(chain, core, merchant).ok_or(OutcomeCode::UnknownCreditAccount)?;
+            self.purses[place].received = self.purses[place].received.saturating_add(amount);
+        }
+        for purse in &self.purses {
+            let received = Amount::new(purse.received);
+            let (can_receive, debits) = match (chain, purse.row) {
+                (ChainState::User(user), Row::Proxy(row)) => {
+                    let proxy = user.proxies.row(row);
+                    (proxy.after_payment(received).is_ok(), proxy.counters.refunded)
+                }
+                (ChainState::Hf(hf), Row::Proxy(row)) => {
+                    let merchant = hf.merchants.row(row);
+                    (credits_after(merchant.credits, received).is_ok(), merchant.debits)
+                }
+                (_, Row::Account(row) | Row::Control(row)) => {
+                    let account = core.accounts.row(row);
+                    (account.credits_after(received).is_ok(), account.debits)
+                }
+            };
+            let debits = debits.checked_add(Amount::new(purse.paid));
+            fits(debits.filter(|_| can_receive || received.is_zero()))?;
+        }
+        Ok(())
+    }
+
+    /// Every proxy that has too little claims its money, so that a repetition succeeds.
+    ///
+    /// # Errors
+    /// `float_too_low`, with the first merchant whose last claim was granted too little, if any.
+    pub(super) fn check_floats(&self, user: &mut UserChain, core: &mut Core) -> Result<(), Refusal> {
+        let (mut is_short, mut exhausted) = (false, None);
+        for purse in self.purses.iter().filter(|it| it.from_float > 0) {
+            let (number, need) = (purse.row.number(), Amount::new(purse.from_float));
+            let (proxy, on_credit) = (user.proxies.row(number), purse.on_credit);
+            let lacks_money = proxy.waiting.is_some() || proxy.balance() < need;
+            if lacks_money || core.lacks_grant(proxy, need, on_credit) {
+                if exhausted.is_none() && core.is_exhausted(purse.id, need, on_credit) {
+                    exhausted = Some(Amount::new(purse.id.get()));
+                }
+                user.claim(core, (number, need), on_credit);
+                is_short = true;
+            }
+        }
+        let detail = exhausted.unwrap_or_default();
+        if is_short { Err(Refusal { code: OutcomeCode::FloatTooLow, detail }) } else { Ok(()) }
+    }
+}
