@@ -10,7 +10,7 @@ use tributary_chain::terms::{Funding, TransactionTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{Amount, OutcomeCode, PaymentKind, Receipt};
 
-use super::holds::{Approvers, Hold};
+use super::{Approvers, Hold};
 use crate::execute::block::Block;
 use crate::execute::movement::check_issuer;
 use crate::execute::payment::PaymentContext;
