@@ -1,7 +1,7 @@
 //! Executes blocks. Execution is a deterministic function of state and body.
 //!
 //! ```text
-//! time → copy for a move → expiries → deliveries → batches → end of block → sealing
+//! time → copy for a move → expiries → deliveries → batches → repayments → end of block → sealing
 //!      → new validators, rules → policies → clearing → greetings → roots → header
 //! ```
 //!
@@ -96,13 +96,14 @@ impl Ledger {
             body.deliveries.iter().map(|it| self.deliver(&mut block, it, verifier)).collect();
         if let ChainState::Hf(hf) = &mut self.chain_state {
             hf.announce_postponed(&mut self.core);
-            hf.serve_claims(&mut self.core, time);
+            hf.serve_claims(&mut self.core, &mut block);
         }
         let signature_results = self.verify(body, verifier, verify_batches);
         for ((batch, prepared), results) in body.batches.iter().zip(batches).zip(&signature_results)
         {
             self.run_batch(&mut block, batch, prepared, results, verifier);
         }
+        self.chain_state.collect_debts(&mut self.core, &mut block);
         match &mut self.chain_state {
             ChainState::User(user) => user.end_block(&mut self.core, &mut block),
             ChainState::Hf(hf) => hf.end_block(&mut self.core, time),
@@ -221,7 +222,7 @@ impl Ledger {
                 }
             }
             (_, ChainState::User(user)) => user.receive(core, block, source, message),
-            (_, ChainState::Hf(hf)) => hf.receive(core, source, message, block.time),
+            (_, ChainState::Hf(hf)) => hf.receive(core, block, source, message),
         }
     }
 

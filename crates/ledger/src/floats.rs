@@ -1,12 +1,11 @@
 //! The settlement interval, and a user chain's side of [recalls](crate::hf::recalls).
 //!
-//! An exchange cannot wait for money. It is refused, its proxy claims the amount, and keeps the
-//! grant for a short time, so that a repetition succeeds.
+//! An exchange or transaction cannot wait for money. It is refused, its proxy claims the amount, and
+//! keeps the grant for a short time, so that a repetition succeeds.
 
 use tributary_chain::message::Fund;
 use tributary_chain::operation::FloatPolicy;
 use tributary_chain::set_rules::{SETTLEMENT_INTERVALS_MS, SetSettlement};
-use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, TimeMs, canonical};
 
 use crate::execute::block::Block;
@@ -28,12 +27,16 @@ pub(crate) struct Floats {
     refills: Vec<AccountId>,
     /// Ascending by account.
     grants: Vec<ExchangeGrant>,
+    /// Ascending: the proxies that may hold a loan. They pay only from grants, so that no other
+    /// payment spends it.
+    borrowed: Vec<AccountId>,
 }
 canonical!(Floats {
     interval_ms: Option<u64>,
     is_urgent: bool,
     refills: Vec<AccountId>,
     grants: Vec<ExchangeGrant>,
+    borrowed: Vec<AccountId>,
 });
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,12 +48,14 @@ struct ExchangeGrant {
     ceiling: Option<Amount>,
     /// `None` until the claim is answered.
     until: Option<TimeMs>,
+    on_credit: bool,
 }
 canonical!(ExchangeGrant {
     account: AccountId,
     kept: Amount,
     ceiling: Option<Amount>,
     until: Option<TimeMs>,
+    on_credit: bool,
 });
 
 impl Optional for Floats {
@@ -64,8 +69,12 @@ impl Floats {
         self.grants.binary_search_by_key(&account, |it| it.account)
     }
 
+    fn grant(&self, account: AccountId) -> Option<&ExchangeGrant> {
+        self.find(account).ok().map(|place| &self.grants[place])
+    }
+
     pub(crate) fn kept(&self, account: AccountId) -> Amount {
-        self.find(account).map_or(Amount::ZERO, |place| self.grants[place].kept)
+        self.grant(account).map_or(Amount::ZERO, |it| it.kept)
     }
 
     pub(crate) fn next_expiry(&self) -> Option<TimeMs> {
@@ -104,11 +113,30 @@ impl Core {
 
     pub(crate) fn is_grants_only(&self, proxy: &Proxy) -> bool {
         self.rules.version.has_recalls && proxy.float == GRANTS_ONLY
+            || self.floats.get().borrowed.binary_search(&proxy.id).is_ok()
     }
 
-    /// Whether an order keeps the proxy from paying this leg of an exchange.
-    pub(crate) fn lacks_grant(&self, proxy: &Proxy, amount: Amount) -> bool {
-        self.is_grants_only(proxy) && self.floats.get().kept(proxy.id) < amount
+    /// Whether an order or a loan keeps the proxy from paying this amount at once.
+    pub(crate) fn lacks_grant(&self, proxy: &Proxy, amount: Amount, on_credit: bool) -> bool {
+        let covers = |it: &ExchangeGrant| amount <= it.kept && (on_credit || !it.on_credit);
+        self.is_grants_only(proxy) && !self.floats.get().grant(proxy.id).is_some_and(covers)
+    }
+
+    /// Whether a recent claim has shown that the merchant cannot pay this amount.
+    pub(crate) fn is_exhausted(&self, account: AccountId, amount: Amount, on_credit: bool) -> bool {
+        let grant = self.floats.get().grant(account).filter(|it| it.on_credit || !on_credit);
+        grant.and_then(|it| it.ceiling).is_some_and(|most| most < amount)
+    }
+
+    /// Runs after a sweep, which leaves the proxy `target`. An unused loan has then gone home.
+    #[inline]
+    pub(crate) fn end_borrowing(&mut self, proxy: &Proxy, target: Amount) {
+        if let Ok(place) = self.floats.get().borrowed.binary_search(&proxy.id)
+            && self.floats.get().grant(proxy.id).is_none()
+            && proxy.balance() <= target
+        {
+            self.floats.change().borrowed.remove(place);
+        }
     }
 }
 
@@ -143,17 +171,16 @@ impl UserChain {
     }
 
     /// Asks for the money of a leg that the proxy could not pay.
-    pub(crate) fn claim_for_exchange(&mut self, core: &mut Core, (number, amount): (u32, Amount)) {
+    pub(crate) fn claim(&mut self, core: &mut Core, (number, amount): (u32, Amount), on_credit: bool) {
         let (floats, proxy) = (core.floats.get(), self.proxies.row(number));
         let (account, found) = (proxy.id, floats.find(proxy.id));
         let may_claim = core.rules.version.has_recalls
-            && match found {
-                Ok(place) => floats.grants[place].ceiling.is_none_or(|most| amount <= most),
-                Err(_) => floats.grants.len() < EXCHANGE_GRANTS_MAX,
-            };
+            && !core.is_exhausted(account, amount, on_credit)
+            && (found.is_ok() || floats.grants.len() < EXCHANGE_GRANTS_MAX)
+            && (!on_credit || floats.borrowed.len() < EXCHANGE_GRANTS_MAX);
         if may_claim && proxy.is_idle() && self.can_request_funds(core) {
-            self.send_request(core, number, amount, true);
-            let grant = ExchangeGrant { account, kept: Amount::ZERO, ceiling: None, until: None };
+            self.send_request(core, number, amount, 1 + usize::from(on_credit));
+            let grant = ExchangeGrant { account, kept: Amount::ZERO, ceiling: None, until: None, on_credit };
             match found {
                 Ok(place) => core.floats.change().grants[place] = grant,
                 Err(place) => core.floats.change().grants.insert(place, grant),
@@ -163,7 +190,7 @@ impl UserChain {
         }
     }
 
-    /// Keeps a whole grant that an exchange has claimed. Returns what is left for waiting refunds.
+    /// Keeps a whole grant from [`UserChain::claim`]. Returns what is left for waiting refunds.
     pub(crate) fn keep_grant(
         &mut self,
         core: &mut Core,
@@ -175,24 +202,37 @@ impl UserChain {
         let open = floats.find(fund.account).ok().filter(|it| floats.grants[*it].until.is_none());
         let Some(place) = open else { return fund.granted };
         self.refill_later(core, number);
-        let grant = &mut core.floats.change().grants[place];
+        let Floats { grants, borrowed, .. } = core.floats.change();
+        let grant = &mut grants[place];
         grant.until = Some(time.plus_ms(GRANT_KEPT_MS));
         if fund.granted < fund.requested {
             grant.ceiling = Some(fund.granted);
             return fund.granted;
         }
         grant.kept = fund.granted;
+        // A merchant with a float has no credit line.
+        if grant.on_credit
+            && self.proxies.row(number).float.target.is_zero()
+            && let Err(place) = borrowed.binary_search(&fund.account)
+        {
+            borrowed.insert(place, fund.account);
+        }
         Amount::ZERO
     }
 
-    /// Runs after an exchange was booked.
-    pub(crate) fn spend_grants(&mut self, core: &mut Core, block: &Block, legs: &[Payment]) {
-        for leg in legs {
-            if let Ok(place) = core.floats.get().find(leg.debit)
-                && let Some(number) = self.proxies.find(leg.debit)
+    /// Runs after an exchange or transaction was booked, with what each payer needed.
+    pub(crate) fn spend_grants(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        needs: impl IntoIterator<Item = (AccountId, Amount)>,
+    ) {
+        for (account, need) in needs {
+            if let Ok(place) = core.floats.get().find(account)
+                && let Some(number) = self.proxies.find(account)
             {
                 let grant = &mut core.floats.change().grants[place];
-                grant.kept = grant.kept.checked_sub(leg.amount).unwrap_or_default();
+                grant.kept = grant.kept.checked_sub(need).unwrap_or_default();
                 self.hurry_if_recalled(core, block, number);
             }
         }

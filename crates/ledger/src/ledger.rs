@@ -171,7 +171,7 @@ impl Ledger {
         self.core.registry.get()
     }
 
-    /// The block time from which an empty body has an effect: a settlement, the end of a hold, a
+    /// The block time from which an empty body has an effect: a settlement, the end of a hold, a repayment, a
     /// step of a move or of clearing, or a header with a state root. `None` if none of them is waiting for time.
     #[must_use]
     pub fn next_due(&self) -> Option<TimeMs> {
@@ -187,6 +187,7 @@ impl Ledger {
             clearing,
             hold,
             self.floats_due(),
+            self.core.credit.next_due(),
             self.core.shape_due(),
             self.state_root_due(),
         ]

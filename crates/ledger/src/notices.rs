@@ -12,6 +12,7 @@ use tributary_types::{
     canonical_enum,
 };
 
+use crate::credit::CreditLine;
 use crate::features::charter::{CharterNotice, ConsortiumNotice};
 use crate::features::clearing::{PositionReport, SchemeNotice, ShareOrders};
 use crate::features::compliance::{ComplianceNotice, ExecutedOrder, ProfileRow};
@@ -71,6 +72,7 @@ pub(crate) enum ShapeMessage {
     Signers(Vec<AccountSigners>),
     Profiles(Vec<ProfileRow>),
     Orders(Vec<ExecutedOrder>),
+    CreditLines(Vec<CreditLine>),
     HandOver(HandOver),
     /// The receiver's answer to `Keys` without keys: the number of the group, and the further holds
     /// that it can take. It has room for as many rows as at first.
@@ -122,6 +124,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     31 => Consortium(ConsortiumNotice),
     32 => GivenUp((Vec<ChainId>, u64)),
     33 => Paused((ShortId, Vec<(AssetId, Option<InstitutionId>)>)),
+    34 => CreditLines(Vec<CreditLine>),
     64 => Epochs(Vec<Epoch>),
 });
 
@@ -130,7 +133,7 @@ canonical_enum!(ShapeMessage, "shape message", {
 pub(crate) const fn first_rules(tag: u8) -> Option<u64> {
     match tag {
         1..=30 | 64 => Some(7),
-        31..=33 => Some(9),
+        31..=34 => Some(9),
         _ => None,
     }
 }

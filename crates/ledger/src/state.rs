@@ -26,6 +26,7 @@ use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
+use crate::credit::Credit;
 use crate::engine::EngineState;
 use crate::epochs::EpochState;
 use crate::features::charter::{ActLog, Consortium, Governance};
@@ -52,6 +53,7 @@ pub(crate) struct Core {
     pub(crate) registry: Hashed<Registry>,
     pub(crate) accounts: Table<Account>,
     pub(crate) signers: ExpiringTable<AccountSigners>,
+    pub(crate) credit: Credit,
     pub(crate) window: IdWindow,
     pub(crate) channels: Channels,
     pub(crate) peers: Hashed<Peers>,
@@ -104,6 +106,7 @@ impl Core {
             peers: Hashed::new(Peers::default()),
             decoder: RULES_MAX,
             signers: ExpiringTable::default(),
+            credit: Credit::default(),
             terms: TermsState::new(index_key),
             engine: Hashed::new(EngineState::at_genesis(genesis, chain)),
             epochs: Hashed::new(EpochState::default()),

@@ -1,5 +1,6 @@
 //! Checks that operations on both kinds of chain have in common.
 
+use tributary_chain::credit::CreditChange;
 use tributary_chain::operation::{AccountStatus, Action, Target};
 use tributary_chain::set_rules::SETTABLE_VERSIONS;
 use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode};
@@ -46,10 +47,7 @@ impl Core {
         }
         let check_sponsored = |account, class| {
             check_account(rules, account, class)?;
-            // A successor may open a merchant, which only a seizure can reach.
-            if action.opening().is_some()
-                || matches!(action, Action::OpenMerchant(_)) && !rules.version.frees_leavers
-            {
+            if self.needs_sponsor(action) {
                 self.check_sponsor(institution, account)
             } else {
                 self.check_sponsor_or_successor(institution, account)
@@ -82,6 +80,19 @@ impl Core {
                 let is_allowed = has_right || self.may_raise_new_chain(institution, action);
                 ensure(is_allowed, OutcomeCode::Unauthorized)
             }
+        }
+    }
+
+    /// Whether it starts new business, which the successor of an institution may not.
+    fn needs_sponsor(&self, action: &Action) -> bool {
+        match action {
+            // A successor may open a merchant, which only a seizure can reach.
+            Action::OpenMerchant(_) => !self.rules.version.frees_leavers,
+            Action::ChangeCredit(it) => {
+                matches!(it.change, CreditChange::Set(terms) if !terms.limit.is_zero())
+            }
+            Action::ReserveName(_) => true,
+            _ => action.opening().is_some(),
         }
     }
 

@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 
 use tributary_chain::message::{Fund, FundRequest, Statement, StatementRow};
 use tributary_chain::{AccountStatus, Counters, Message};
-use tributary_types::{Amount, AssetId, ChainId, TimeMs};
+use tributary_types::{Amount, AssetId, ChainId};
 
 use crate::collections::table::ROWS_AHEAD;
+use crate::execute::block::Block;
 use crate::hf::{HfChain, LastStatement};
 use crate::limits::PROXY_TOTAL_MAX;
 use crate::refusal::RuleBroken;
@@ -35,13 +36,13 @@ impl HfChain {
     pub(crate) fn receive(
         &mut self,
         core: &mut Core,
+        block: &mut Block,
         source: ChainId,
         message: &Message,
-        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         match message {
             Message::Statement(statement) => self.credit_statement(core, source, statement),
-            Message::FundRequest(request) => self.answer_fund_request(core, source, request, time),
+            Message::FundRequest(request) => self.answer_fund_request(core, block, source, request),
             _ => Err(RuleBroken("message that user chains never send to the HF chain")),
         }
     }
@@ -83,6 +84,7 @@ impl HfChain {
             }
             let merchant = self.merchants.row_mut(change.merchant);
             change.apply(merchant, source, statement, row.counters);
+            core.note_income(change.merchant, row.account);
         }
         let last = LastStatement { epoch: statement.epoch, statement: statement.hash() };
         self.last_statements.change().0.insert(source, last);
@@ -136,9 +138,9 @@ impl HfChain {
     fn answer_fund_request(
         &mut self,
         core: &mut Core,
+        block: &mut Block,
         source: ChainId,
         request: &FundRequest,
-        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         let merchant = self.merchants.find(request.account);
         let number = merchant.ok_or(RuleBroken("request for an unknown merchant"))?;
@@ -149,23 +151,31 @@ impl HfChain {
         if !core.channels.can_send_reply(source) {
             return Err(RuleBroken("too many unanswered requests"));
         }
-        let is_parked = core.follow_markers(source, request)
-            && self.park_claim(core, (source, number), request.amount, time);
+        let claim = core.follow_markers(source, request);
+        let (proxy, wanted) = ((source, number), (request.amount, claim == Some(true)));
+        let is_parked = claim.is_some() && self.park_claim(core, proxy, wanted, block.time);
         if !is_parked {
-            self.send_fund(core, source, number, request.amount);
+            self.send_fund(core, block, proxy, wanted);
         }
         Ok(())
     }
 
-    /// Grants as much as the merchant can pay. The outbox must have room for a reply.
+    /// Grants as much as the merchant can pay, or all if it borrows the rest. The outbox must have room
+    /// for a reply.
     pub(super) fn send_fund(
         &mut self,
         core: &mut Core,
-        to: ChainId,
-        number: u32,
-        requested: Amount,
+        block: &mut Block,
+        (to, number): (ChainId, u32),
+        (requested, on_credit): (Amount, bool),
     ) {
-        let granted = self.grant(core, to, number, requested);
+        let (merchant, own) = (self.merchants.row(number), self.grantable(core, to, number, requested));
+        let is_lent = on_credit
+            && own < requested
+            && merchant.status == AccountStatus::Open
+            && requested <= room_of_proxy(merchant, to)
+            && self.lend_for_claim(core, block, number, requested).is_some();
+        let granted = self.grant(core, to, number, if is_lent { requested } else { own });
         let Merchant { id: account, asset, .. } = *self.merchants.row(number);
         core.channels.send(to, Message::Fund(Fund { account, asset, requested, granted }));
     }
@@ -178,24 +188,17 @@ impl HfChain {
         requested: Amount,
     ) -> Amount {
         let merchant = self.merchants.row(number);
-        let sent = merchant.chain(to).map_or(Amount::ZERO, |chain| chain.funds_sent);
-        let room = Amount::new(PROXY_TOTAL_MAX).checked_sub(sent).unwrap_or_default();
+        let room = room_of_proxy(merchant, to);
         let available = core.compliance.restrictions.unblocked(merchant.id, merchant.available());
+        let available = core.credit.surplus(merchant.id, available);
         requested.min(available).min(room)
     }
 
-    /// Moves as much of `requested` as the merchant can pay into the control account, and returns
-    /// the amount. A frozen merchant pays nothing.
-    fn grant(
-        &mut self,
-        core: &mut Core,
-        source: ChainId,
-        number: u32,
-        requested: Amount,
-    ) -> Amount {
+    /// Moves money that the merchant has into the control account, and returns the amount. A frozen
+    /// merchant pays nothing.
+    fn grant(&mut self, core: &mut Core, source: ChainId, number: u32, granted: Amount) -> Amount {
         let merchant = self.merchants.row(number);
         let sent = merchant.chain(source).map_or(Amount::ZERO, |chain| chain.funds_sent);
-        let granted = self.grantable(core, source, number, requested);
         let debits = merchant.debits.checked_add(granted);
         let control = core.control(source, merchant.asset);
         let owed = control.and_then(|control| core.accounts.row(control).after_owing(granted));
@@ -235,6 +238,12 @@ impl Credited {
         chain.as_of_height = statement.last_height;
         chain.as_of_time = statement.time;
     }
+}
+
+/// How much more the merchant's proxy on that chain can be sent.
+fn room_of_proxy(merchant: &Merchant, chain: ChainId) -> Amount {
+    let sent = merchant.chain(chain).map_or(Amount::ZERO, |it| it.funds_sent);
+    Amount::new(PROXY_TOTAL_MAX).checked_sub(sent).unwrap_or_default()
 }
 
 /// The new totals of the control accounts after a statement.

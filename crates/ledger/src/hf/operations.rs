@@ -31,6 +31,11 @@ impl HfChain {
             Action::OpenMerchant(open) => self.open_merchant(core, open),
             Action::SetMerchantStatus(set) => self.set_status(core, set),
             Action::SetFloat(set) => self.set_float(core, set),
+            Action::ChangeCredit(change) => {
+                let merchant = self.merchants.row(self.merchants.debit_row(change.account, None)?);
+                let borrower = (merchant.asset, !merchant.float.target.is_zero());
+                core.credit.operate(*change, borrower, &self.merchants, time)
+            }
             Action::Register(change) => register(core, change),
             // It takes effect at the end of the block.
             Action::SetRules(_) => Ok(()),
@@ -49,6 +54,7 @@ impl HfChain {
             Action::AnswerDocument(answer) => self.records.answer(institution, answer, time),
             Action::OpenAccount(_)
             | Action::PlaceAccount(_)
+            | Action::ReserveName(_)
             | Action::ChangeSigners(_)
             | Action::ChangeProfile(_)
             | Action::SetAccountStatus(_) => Err(OutcomeCode::WrongChain.into()),
@@ -81,6 +87,7 @@ impl HfChain {
             return Ok(());
         }
         core.compliance.restrictions.check_status(set.account, set.status)?;
+        core.credit.check_status(set.account, set.status)?;
         self.change(core, number, |merchant| merchant.status = set.status)
     }
 
@@ -90,6 +97,10 @@ impl HfChain {
         let merchant = self.merchants.row(number);
         if merchant.float == set.float {
             return Ok(());
+        }
+        // Income in a float would never repay a debt.
+        if !set.float.target.is_zero() && core.credit.has_limit_or_debt(set.account) {
+            return Err(OutcomeCode::StatusConflict.into());
         }
         self.change(core, number, |merchant| merchant.float = set.float)
     }

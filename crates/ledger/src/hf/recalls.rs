@@ -4,12 +4,15 @@
 //! chain delays a short answer to a claim, and announces the float
 //! [`RECALLED`](crate::state::proxy::RECALLED) meanwhile. Every relay can carry these messages.
 //! A parked claim holds no money, and is removed with its one answer.
+//!
+//! After two markers a claim is *on credit*: the merchant borrows what the recall does not bring.
 
 use tributary_chain::message::FundRequest;
 use tributary_chain::{AccountStatus, Message, Outbox};
 use tributary_types::{AccountId, Amount, ChainId, TimeMs, canonical};
 
 use crate::balance::Balance;
+use crate::execute::block::Block;
 use crate::hf::HfChain;
 use crate::limits::{OUTBOX_REQUESTS_MAX, RECALL_MS, RECALLED_PROXIES_MAX, RECALLS_MAX};
 use crate::state::Core;
@@ -21,15 +24,16 @@ const OLD_ORDERS_OF_BLOCK_MAX: usize = 256;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Recalls {
-    /// The chains whose last request was a marker. A delivery may end after one.
-    marked: Vec<(ChainId, AccountId)>,
+    /// The chains whose last request was a marker, and whether it was the second. A delivery may end
+    /// after one.
+    marked: Vec<(ChainId, (AccountId, bool))>,
     /// Ascending by account.
     open: Vec<Recall>,
     /// From this merchant on, proxies have not been told what an order means under these rules.
     old_orders_from: Option<AccountId>,
 }
 canonical!(Recalls {
-    marked: Vec<(ChainId, AccountId)>,
+    marked: Vec<(ChainId, (AccountId, bool))>,
     open: Vec<Recall>,
     old_orders_from: Option<AccountId>,
 });
@@ -55,8 +59,9 @@ struct Claim {
     chain: ChainId,
     amount: Amount,
     until: TimeMs,
+    on_credit: bool,
 }
-canonical!(Claim { chain: ChainId, amount: Amount, until: TimeMs });
+canonical!(Claim { chain: ChainId, amount: Amount, until: TimeMs, on_credit: bool });
 
 /// A chain that may still have unreported income.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,15 +104,16 @@ impl Core {
         times.chain(has_orders.then_some(now)).chain(self.floats.get().next_expiry()).min()
     }
 
-    /// Remembers a marker. Returns whether the request is a claim.
-    pub(super) fn follow_markers(&mut self, source: ChainId, request: &FundRequest) -> bool {
+    /// Remembers a marker. If the request is a claim, returns whether it is on credit.
+    pub(super) fn follow_markers(&mut self, source: ChainId, request: &FundRequest) -> Option<bool> {
         let place = self.recalls.get().marked.iter().position(|it| it.0 == source);
-        let marker = place.map(|place| self.recalls.change().marked.remove(place));
+        let marker = place.map(|place| self.recalls.change().marked.remove(place).1);
+        let marker = marker.filter(|(account, _)| *account == request.account);
         if self.rules.version.has_recalls && request.amount.is_zero() {
-            self.recalls.change().marked.push((source, request.account));
-            return false;
+            self.recalls.change().marked.push((source, (request.account, marker.is_some())));
+            return None;
         }
-        marker == Some((source, request.account))
+        marker.map(|(_, is_second)| is_second)
     }
 
     /// Finds or adds a recall. Recalls leave half of a silent chain's outbox to other announcements.
@@ -171,7 +177,7 @@ impl HfChain {
         &self,
         core: &mut Core,
         (chain, number): (ChainId, u32),
-        amount: Amount,
+        (amount, on_credit): (Amount, bool),
         time: TimeMs,
     ) -> bool {
         let merchant = self.merchants.row(number);
@@ -195,12 +201,12 @@ impl HfChain {
         let awaited = awaited.collect();
         let recall = &mut core.recalls.change().open[place];
         recall.awaited = awaited;
-        recall.claims.push(Claim { chain, amount, until: time.plus_ms(RECALL_MS) });
+        recall.claims.push(Claim { chain, amount, until: time.plus_ms(RECALL_MS), on_credit });
         true
     }
 
     /// Runs after the deliveries of every block, so claims come before its withdrawals.
-    pub(crate) fn serve_claims(&mut self, core: &mut Core, time: TimeMs) {
+    pub(crate) fn serve_claims(&mut self, core: &mut Core, block: &mut Block) {
         while let Some(gone) = core.recalls.get().marked.iter().position(|it| !core.is_active(it.0))
         {
             core.recalls.change().marked.remove(gone);
@@ -209,8 +215,8 @@ impl HfChain {
         while let Some(mut recall) = core.recalls.get().open.get(place).cloned()
             && let Some(number) = self.merchants.find(recall.account)
         {
-            self.answer_claims(core, number, &mut recall, time);
-            recall.held_until = recall.held_until.filter(|until| time < *until);
+            self.answer_claims(core, block, number, &mut recall);
+            recall.held_until = recall.held_until.filter(|until| block.time < *until);
             let is_over = recall.claims.is_empty() && recall.held_until.is_none();
             if is_over && core.check_room_to_announce().is_ok() {
                 core.recalls.change().open.remove(place);
@@ -225,13 +231,13 @@ impl HfChain {
         self.announce_old_orders(core);
     }
 
-    fn answer_claims(&mut self, core: &mut Core, number: u32, recall: &mut Recall, time: TimeMs) {
+    fn answer_claims(&mut self, core: &mut Core, block: &mut Block, number: u32, recall: &mut Recall) {
         recall.claims.retain(|it| core.is_active(it.chain));
-        recall.claims.retain(|&Claim { chain, amount, until }| {
+        recall.claims.retain(|&Claim { chain, amount, until, on_credit }| {
             let is_answered = core.channels.can_send_reply(chain)
-                && (until <= time || self.grantable(core, chain, number, amount) == amount);
+                && (until <= block.time || self.grantable(core, chain, number, amount) == amount);
             if is_answered {
-                self.send_fund(core, chain, number, amount);
+                self.send_fund(core, block, (chain, number), (amount, on_credit));
             }
             !is_answered
         });
@@ -240,13 +246,13 @@ impl HfChain {
         }
         // A grant ends this loop until its money is spent or back. So rivals never split the money.
         let is_home = |it: &Merchant| it.balance() == Balance::from(it.available());
-        while let Some(Claim { chain, amount, .. }) = recall.claims.first().copied()
+        while let Some(Claim { chain, amount, on_credit, .. }) = recall.claims.first().copied()
             && recall.awaited.is_empty()
             && is_home(self.merchants.row(number))
             && core.channels.can_send_reply(chain)
         {
             recall.claims.remove(0);
-            self.send_fund(core, chain, number, amount);
+            self.send_fund(core, block, (chain, number), (amount, on_credit));
         }
     }
 

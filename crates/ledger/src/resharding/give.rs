@@ -13,6 +13,7 @@ use tributary_types::{Slot, SlotRange, TimeMs};
 use super::ShapeMessage;
 use super::copy::{Giving, ROWS_PER_BLOCK};
 use super::slot_rows::{MovingTable, ROWS_PER_MESSAGE, SlotRow, send_rows};
+use crate::credit::CreditLine;
 use crate::execute::block::Block;
 use crate::features::compliance::{ExecutedOrder, ProfileRow};
 use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX};
@@ -302,11 +303,12 @@ impl Core {
         }
     }
 
-    /// The rows that came with version 8 of the rules, and must leave in one block with their accounts.
+    /// The rows that came after version 7 of the rules, and must leave in one block with their accounts.
     pub(super) fn rows_beside_accounts(&self, slots: SlotRange) -> usize {
         AccountSigners::count(self, slots)
             + if self.rules.version.profiles_follow { 0 } else { ProfileRow::count(self, slots) }
             + ExecutedOrder::count(self, slots)
+            + CreditLine::count(self, slots)
     }
 
     fn following_profiles(&self, slots: SlotRange) -> usize {

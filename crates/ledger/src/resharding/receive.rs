@@ -44,7 +44,11 @@ impl UserChain {
             ShapeMessage::Orders(rows) if core.rules.version.has_compliance => {
                 core.take_rows(source, rows, block.time)
             }
+            ShapeMessage::CreditLines(rows) if core.rules.version.has_transactions => {
+                core.take_rows(source, rows, block.time)
+            }
             ShapeMessage::Room(_)
+            | ShapeMessage::CreditLines(_)
             | ShapeMessage::Signers(_)
             | ShapeMessage::Profiles(_)
             | ShapeMessage::Orders(_) => Err(RuleBroken("malformed message about the shape")),

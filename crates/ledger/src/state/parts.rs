@@ -19,6 +19,7 @@ pub(crate) use self::singles::Optional;
 use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
 use crate::collections::unsaved::Prepared;
+use crate::credit::{Credit, CreditLine};
 use crate::features::clearing::{ClearingHouse, Tallies};
 use crate::features::compliance::{Compliance, ExecutedOrder, ProfileRow};
 use crate::hf::HfChain;
@@ -114,6 +115,7 @@ impl Core {
             registry: _,
             accounts,
             signers,
+            credit: Credit { lines, debtors: _, queue: _ },
             window,
             channels,
             peers,
@@ -177,6 +179,10 @@ impl Core {
         visit(section::RECALLS, recalls, Stays);
         visit(section::FLOATS, floats, Stays);
         visit(section::PEERS, peers, Stays);
+        if version.has_transactions {
+            let lines = &mut Entries::once_used::<{ section::CREDIT_LINES }>(lines);
+            visit(section::CREDIT_LINES, lines, OnMove::rows::<CreditLine>());
+        }
         if version.has_compliance {
             compliance.each_part(visit);
         }
@@ -352,4 +358,6 @@ pub(crate) mod section {
     pub(crate) const CHARGES: u8 = 52;
     /// One page, from the first greeting or broken rule under version 9 on.
     pub(crate) const PEERS: u8 = 49;
+    /// By row number.
+    pub(crate) const CREDIT_LINES: u8 = 56;
 }

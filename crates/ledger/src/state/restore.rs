@@ -160,6 +160,7 @@ fn restore(
         return Err((key, "a hold is not covered by its payer's balance".to_owned()));
     }
     core.compliance.derive_restrictions();
+    chain_state.derive_debtors(core);
     core.terms.sealed.logs.iter_mut().for_each(|log| log.restored_at(header.height));
     match &mut chain_state {
         ChainState::User(user) => user.derive_lists(),

@@ -137,6 +137,7 @@ impl Ledger {
         let rows = self.core.accounts.touched()
             + proxies
             + self.core.terms.touched()
+            + self.core.credit.lines.touched()
             + self.core.compliance.charges.touched()
             + self.core.compliance.profiles.touched();
         rows + ids > ROWS_FEW && self.needs_state_root(time)

@@ -68,6 +68,11 @@ impl Ledger {
             core.are_profiles_consistent() && core.are_orders_consistent(),
             || "an account is missing, or its restriction is not that of its orders".to_owned(),
         )?;
+        check(
+            "credit lines belong to accounts of this chain",
+            self.chain_state.are_lines_consistent(core),
+            || "a line is malformed, lacks its account, or is missing from an index".to_owned(),
+        )?;
         check("holds are covered and counted", self.core.are_holds_consistent(), || {
             "a payer's holds exceed its balance, or have another sum".to_owned()
         })?;

@@ -28,7 +28,8 @@ impl UserChain {
         let amount_to_request = self.amount_to_request(core, number);
         let may_send = self.can_request_funds(core);
         if let Some(amount) = amount_to_request.filter(|_| may_send) {
-            self.send_request(core, number, amount, self.waiting.contains_key(&number));
+            let is_claim = core.rules.version.has_recalls && self.waiting.contains_key(&number);
+            self.send_request(core, number, amount, usize::from(is_claim));
         }
         self.set_asking(number, amount_to_request.is_some() && !may_send);
     }
@@ -38,21 +39,21 @@ impl UserChain {
         let proxy = self.proxies.row(number);
         let missing = proxy.float.target.checked_sub(proxy.balance()).unwrap_or_default();
         if proxy.is_idle() && !missing.is_zero() && self.can_request_funds(core) {
-            self.send_request(core, number, missing, false);
+            self.send_request(core, number, missing, 0);
         }
     }
 
-    /// `is_claim` tells that a payment needs the money.
+    /// One marker tells that a payment needs the money, and two that it may be borrowed.
     pub(crate) fn send_request(
         &mut self,
         core: &mut Core,
         number: u32,
         amount: Amount,
-        is_claim: bool,
+        markers: usize,
     ) {
         let Proxy { id: account, asset, .. } = *self.proxies.row(number);
         let request = FundRequest { account, asset, amount };
-        if is_claim && core.rules.version.has_recalls {
+        for _ in 0..markers {
             let marker = FundRequest { account, asset, amount: Amount::ZERO };
             core.channels.send(core.rules.hf_chain, Message::FundRequest(marker));
         }
@@ -109,7 +110,7 @@ impl UserChain {
 
     /// Whether another request may be sent.
     pub(crate) fn can_request_funds(&self, core: &Core) -> bool {
-        let messages = if core.rules.version.has_recalls { 2 } else { 1 };
+        let messages = if core.rules.version.has_recalls { 3 } else { 1 };
         self.requests < core.rules.version.fund_requests_max
             && core.channels.has_room(core.rules.hf_chain, messages, usize::MAX)
     }

@@ -1,7 +1,7 @@
 //! Operations on a user chain open user accounts and change their status.
 
 use tributary_chain::operation::{AccountStatus, Action, OpenAccount, Operation, SetStatus};
-use tributary_chain::placement::{PlaceAccount, in_slot};
+use tributary_chain::placement::{PlaceAccount, ReserveName, in_slot};
 use tributary_types::{InstitutionId, OutcomeCode, TimeMs};
 
 use crate::execute::block::Block;
@@ -15,7 +15,7 @@ impl UserChain {
     /// Executes an operation that has passed [`Core::check_operation`].
     ///
     /// # Errors
-    /// [`Refusal`]. Then nothing is changed, except that a [`PlaceAccount`] may reserve its name.
+    /// [`Refusal`]. Then nothing is changed, except that a name may be reserved.
     pub(crate) fn operate(
         &mut self,
         core: &mut Core,
@@ -27,6 +27,11 @@ impl UserChain {
         match &operation.action {
             Action::OpenAccount(open) => open_account(core, open, time),
             Action::PlaceAccount(place) => place_account(core, place, time),
+            Action::ReserveName(order) => reserve_name(core, order, time),
+            Action::ChangeCredit(change) => {
+                let asset = core.accounts.row(core.accounts.debit_row(change.account, None)?).asset;
+                core.credit.operate(*change, (asset, false), &self.proxies, time)
+            }
             Action::SetAccountStatus(set) => self.set_status(core, set),
             Action::ChangeSigners(order) => core.change_signers(order, time),
             Action::ChangeProfile(change) => core.change_profile(change),
@@ -59,6 +64,7 @@ impl UserChain {
             return Ok(());
         }
         core.compliance.restrictions.check_status(set.account, set.status)?;
+        core.credit.check_status(set.account, set.status)?;
         let awaits_refund = core.rules.version.keeps_refunded_users_open
             && self.waiting_payees.contains_key(&account.id);
         let awaits_money = awaits_refund || self.transfers.has_payer(account.id);
@@ -90,7 +96,9 @@ fn place_account(core: &mut Core, place: &PlaceAccount, time: TimeMs) -> Result<
         return Ok(());
     }
     if place.is_reserved {
-        if !core.may_be_reserved(open) {
+        let is_allowed =
+            core.rules.version.has_transactions && core.other_slot(open, None, time).is_none();
+        if !is_allowed && !core.may_be_reserved(open) {
             return Err(OutcomeCode::WrongChain.into());
         }
     } else if let Some(slot) = core.other_slot(open, place.purpose, time) {
@@ -99,6 +107,22 @@ fn place_account(core: &mut Core, place: &PlaceAccount, time: TimeMs) -> Result<
     }
     core.accounts.insert(Account::open(open.account, open.asset, open.owner));
     Ok(())
+}
+
+/// As the first step of a [`PlaceAccount`], but the sender chooses among the slots that the rules allow.
+fn reserve_name(core: &mut Core, order: &ReserveName, time: TimeMs) -> Result<(), Refusal> {
+    let (open, account) = (&order.open, in_slot(order.open.account, order.slot));
+    if !is_new(core, open)? {
+        return Ok(());
+    }
+    if core.other_slot(&OpenAccount { account, ..*open }, None, time).is_some() {
+        return Err(OutcomeCode::RegistryConflict.into());
+    }
+    if account == open.account {
+        return open_account(core, open, time);
+    }
+    core.accounts.insert(Account::pointer(open.account, open.asset, order.slot));
+    Err(Refusal::placed(account))
 }
 
 /// Checks an opening, apart from the placement rules. `false` if the same account exists.

@@ -205,6 +205,7 @@ impl UserChain {
                 swept.sum = sum;
             }
         }
+        core.end_borrowing(proxy, target);
         StatementRow { account, asset, counters: proxy.counters }
     }
 

@@ -64,6 +64,7 @@ impl HfChain {
             add_entry(&mut issuer.credits, &mut issuer.last, amount, position)
         } else {
             let merchant = self.merchants.row_mut(payee);
+            core.note_income(payee, merchant.id);
             add_entry(&mut merchant.credits, &mut merchant.last, amount, position)
         };
         moved(OutcomeCode::Committed, previous_debit, previous_credit)
@@ -95,9 +96,9 @@ impl HfPermit {
         Ok(Self { movement, rows, amount, position: context.position })
     }
 
-    /// No freeze or policy can stop a regulator. A seizure stays within one institution, so it
-    /// needs no headroom. The caller has checked the funds.
-    pub(crate) fn for_seizure(
+    /// No freeze or policy can stop a seizure or a repayment. The caller has checked the funds, and
+    /// those rules for a loan. All three stay within one institution, so they need no headroom.
+    pub(crate) fn for_forced(
         chain: &HfChain,
         (payer, payee): (u32, u32),
         amount: Amount,
@@ -110,8 +111,9 @@ impl HfPermit {
 }
 
 impl Merchant {
-    fn debits_after(&self, core: &Core, amount: Amount) -> Result<Amount, Refusal> {
+    pub(crate) fn debits_after(&self, core: &Core, amount: Amount) -> Result<Amount, Refusal> {
         let available = core.compliance.restrictions.unblocked(self.id, self.available());
+        let available = core.credit.surplus(self.id, available);
         if available < amount {
             return Err(Refusal::insufficient(available));
         }

@@ -84,7 +84,7 @@ impl UserChain {
             let proxy = self.proxies.credit_row(to, None)?;
             let parties = (account.asset, self.proxies.row(proxy).party());
             let seizure = core.check_seizure(order, operation, parties, core.unheld(payer))?;
-            let permit = Permit::for_seizure(self, core, block, &seizure, (payer, proxy))?;
+            let permit = Permit::for_forced(self, core, block, &seizure, (payer, proxy))?;
             let receipt = self.book(core, block, permit);
             core.record_added_leg(block, &seizure, Link::SeizedBy(operation), receipt);
         }
@@ -114,7 +114,7 @@ impl HfChain {
             let parties = (payer.asset, payee.party());
             let seizure = core.check_seizure(order, operation, parties, payer.available())?;
             let permit =
-                HfPermit::for_seizure(self, (debit, credit), amount, block.late_position())?;
+                HfPermit::for_forced(self, (debit, credit), amount, block.late_position())?;
             let receipt = self.book(core, permit);
             core.record_added_leg(block, &seizure, Link::SeizedBy(operation), receipt);
         } else {

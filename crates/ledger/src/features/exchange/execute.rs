@@ -42,7 +42,7 @@ impl UserChain {
         let peer = payee_chain.filter(|it| whole.credit.is_user() && *it != core.rules.chain);
         let plan = Plan::Exchange(context, Legs { all: &legs, fingerprint }, peer);
         let receipt = self.move_money(core, block, plan)?;
-        self.spend_grants(core, block, &legs);
+        self.spend_grants(core, block, legs.iter().map(|leg| (leg.debit, leg.amount)));
         used_quotes.into_iter().for_each(|entry| core.terms.keys.insert(entry));
         refunded.into_iter().for_each(|sum| core.keep_refunded(sum));
         Ok(receipt)
@@ -97,7 +97,7 @@ impl UserChain {
                 let proxy = self.proxies.row(number);
                 proxy.after_payment(Amount::new(PROXY_RESERVE))?;
                 let is_short = proxy.waiting.is_some() || proxy.balance() < leg.amount;
-                if is_short || core.lacks_grant(proxy, leg.amount) {
+                if is_short || core.lacks_grant(proxy, leg.amount, false) {
                     short.push((number, leg.amount));
                 } else {
                     proxy.after_refund(leg.amount)?;
@@ -120,7 +120,7 @@ impl UserChain {
                 core.accounts.row(control).after_owing(leg.amount).ok_or(overflow)?;
             }
         }
-        short.iter().for_each(|it| self.claim_for_exchange(core, *it));
+        short.iter().for_each(|it| self.claim(core, *it, false));
         ensure(short.is_empty(), OutcomeCode::FloatTooLow)?;
         let has_room = |peer| {
             self.can_ask_for(core, peer, legs.len())
