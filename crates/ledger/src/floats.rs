@@ -128,12 +128,12 @@ impl Core {
         grant.and_then(|it| it.ceiling).is_some_and(|most| most < amount)
     }
 
-    /// Runs after a sweep, which leaves the proxy `target`. An unused loan has then gone home.
+    /// Runs after a sweep, which sends an unused loan home once its grant has ended.
     #[inline]
-    pub(crate) fn end_borrowing(&mut self, proxy: &Proxy, target: Amount) {
+    pub(crate) fn end_borrowing(&mut self, proxy: &Proxy) {
         if let Ok(place) = self.floats.get().borrowed.binary_search(&proxy.id)
             && self.floats.get().grant(proxy.id).is_none()
-            && proxy.balance() <= target
+            && proxy.balance() <= proxy.float.target
         {
             self.floats.change().borrowed.remove(place);
         }

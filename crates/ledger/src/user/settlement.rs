@@ -205,7 +205,7 @@ impl UserChain {
                 swept.sum = sum;
             }
         }
-        core.end_borrowing(proxy, target);
+        core.end_borrowing(proxy);
         StatementRow { account, asset, counters: proxy.counters }
     }
 
