@@ -6,7 +6,7 @@ mod world;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 
-use tributary_client::{AccountId, ChainId, HistoryEntry, MovementKind, TimeMs};
+use tributary_client::{AccountId, Balance, ChainId, HistoryEntry, MovementKind, TimeMs};
 
 use self::reader::{PAGE_ENTRIES, Reader};
 use self::world::{HOUR_MS, Trade, World, merchant};
@@ -46,6 +46,8 @@ async fn an_hour_long_ago_reads_at_most_twice_the_blocks_of_the_last_hour() {
     let start = old.end.get().next_multiple_of(HOUR_MS);
     let hours = TimeMs::new(start)..TimeMs::new(start + 8 * HOUR_MS);
     let statement = reader.client.statement(busy, hours).await.unwrap();
+    let past = reader.client.balance_at(busy, TimeMs::new(start)).await.unwrap().unwrap();
+    assert_eq!(past.balance, statement.opening);
     assert_eq!((reader.take_count(), statement.count > 20_000), (0, true));
 
     // A customer's marks are far apart, but they are near the period on average.
@@ -101,6 +103,14 @@ async fn marks_change_no_answer_however_many_blocks_have_them() {
     for percent in [0, 25, 50, 100] {
         reader.mark(percent);
         assert!(read_all().await == scanned, "{percent} % of the blocks are marked");
+        for (account, whole) in ["busy", "m1", "rare"].map(merchant).into_iter().zip(&scanned.0) {
+            for end in [0, 2, 81, 92, 999].map(at) {
+                let earlier = whole.movements.iter().filter(|it| it.0.entry.time < end);
+                let sum: Balance = earlier.map(|it| it.0.change).sum();
+                let past = reader.client.balance_at(account, end).await.unwrap().unwrap();
+                assert_eq!((past.balance, past.debt), (sum, Some(Balance::ZERO)), "{end:?}");
+            }
+        }
     }
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod books;
 pub(crate) mod chains;
 pub(crate) mod channels;
 pub(crate) mod clock;
+mod credit;
 pub(crate) mod engines;
 pub(crate) mod evidence;
 mod first_use;
@@ -24,6 +25,7 @@ use crate::Client;
 /// | subject | methods |
 /// | --- | --- |
 /// | accounts, merchants and the registry | [`apply`](Self::apply), [`operate`](Self::operate), [`open_users`](Self::open_users) |
+/// | credit lines | [`change_credit`](Self::change_credit) |
 /// | the keys of an account | [`signers`](Self::signers), [`change_signers`](Self::change_signers) |
 /// | the rules of the chains | [`rules`](Self::rules), [`upgrade_rules`](Self::upgrade_rules), [`change_limits`](Self::change_limits) |
 /// | chains and slots | [`shape`](Self::shape), [`change_shape`](Self::change_shape) |

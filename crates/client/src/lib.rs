@@ -197,9 +197,11 @@ pub use pay::lookup::{LookupError, OtherPayer};
 pub use pay::order::{Order, reference_of};
 pub use pay::refunds::Refundable;
 pub use pay::request::{Request, Submittable};
+pub use pay::reversals::{LegChoice, NewReversal, ReversalError};
 pub use pay::splits::Split;
 pub use pay::status::{Done, PayError, Status};
 pub use read::account_statement::customer::CustomerStatement;
+pub use read::account_statement::past_balance::PastBalance;
 pub use read::account_statement::{AccountStatement, Movement, StatementError};
 pub use read::accounts::{MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;
@@ -232,6 +234,7 @@ pub use tributary_chain::clearing::{
     AgentOrder, AgentStep, Backing, ClearingChange, Opening, OpeningPosition, Schedule, Wire,
     WireKey, WirePurpose,
 };
+pub use tributary_chain::credit::{ChangeCredit, CreditChange, CreditTerms, WriteOff};
 /// Restores from a backup.
 pub use tributary_chain::epoch::{Cut, Epoch, Epochs, LostBlock, Restore, ShortId};
 pub use tributary_chain::evidence::{DoubleSignature, EvidenceError, SignedPair};
@@ -241,7 +244,7 @@ pub use tributary_chain::operation::{
     AccountStatus, Action, AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, Operation,
     RegistryChange, SetFloat,
 };
-pub use tributary_chain::placement::{Placement, PlacementEntry};
+pub use tributary_chain::placement::{Placement, PlacementEntry, ReserveName};
 /// Records of documents.
 pub use tributary_chain::record::{
     AddDocument, AnswerDocument, DOCUMENT_NEEDS_MAX, DocumentFingerprint, DocumentStatus, Record,
@@ -258,7 +261,7 @@ pub use tributary_chain::signers::{
 pub use tributary_chain::succession::{
     ChangeValidators, NewValidator, Succession, ValidatorChange, ValidatorOrder,
 };
-pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
+pub use tributary_chain::terms::{Escrow, EscrowHold, Funding, Leg, Purpose, SPLIT_LEGS_MAX, TRANSACTION_LEGS_MAX, Terms, TransactionError, TransactionLeg, TransactionTerms};
 pub use tributary_chain::topology::{
     LedgerTopology, ListedAddress, ListedProcess, ListedReplica, ProcessKind, TopologyChange,
     TopologyChangeError,
@@ -294,7 +297,7 @@ pub use tributary_ledger::shape::{
 pub use tributary_ledger::signers::{AccountSigners, PendingReset};
 pub use tributary_ledger::validators::{Validators, ValidatorsView};
 pub use tributary_ledger::{
-    AccountHolds, AccountView, Balance, ChannelStatus, Hold, KeptKey, MerchantView, ProxyView,
+    AccountHolds, AccountView, Balance, BookedLeg, BookedTransaction, ChannelStatus, CreditLine, Hold, KeptKey, LegRole, MerchantView, PastWriteOff, ProxyView,
     RulesView, SettlementStatus, is_remembered, refund_account,
 };
 pub use tributary_transport::Credentials;

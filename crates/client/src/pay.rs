@@ -1,4 +1,4 @@
-//! Paying: payments, refunds, holds and splits.
+//! Paying: payments, refunds, holds, splits and transactions.
 //!
 //! The modules are in reading order. `send` and `submit` are the way of every payment.
 
@@ -18,6 +18,7 @@ pub(crate) mod id;
 pub(crate) mod keys;
 pub(crate) mod order;
 pub(crate) mod refunds;
+pub(crate) mod reversals;
 pub(crate) mod splits;
 
 pub(crate) mod attempts;
@@ -26,4 +27,5 @@ mod corrections;
 pub(crate) mod lookup;
 pub(crate) mod reasons;
 mod rest;
+mod transactions;
 mod voids;

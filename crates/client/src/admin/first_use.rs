@@ -19,14 +19,7 @@ impl<'a> Admin<'a> {
         let needed = may_be_first_notice(action).then(|| action.info().first_rules);
         Box::pin(async move {
             let Some(needed) = needed else { return Ok(()) };
-            self.check_versions(needed).await.map_err(|error| match error {
-                AskError::Refused(reason) | AskError::Denied(reason) => ItemError::Refused(reason),
-                error => ItemError::Unanswered {
-                    attempts: 1,
-                    last: error.to_string(),
-                    may_have_executed: false,
-                },
-            })
+            self.check_versions(needed).await.map_err(not_submitted)
         })
     }
 
@@ -100,6 +93,14 @@ impl<'a> Admin<'a> {
             }
         }
         Ok(true)
+    }
+}
+
+/// The error of an operation before which a read has failed.
+pub(super) fn not_submitted(error: AskError) -> ItemError {
+    match error {
+        AskError::Refused(reason) | AskError::Denied(reason) => ItemError::Refused(reason),
+        error => ItemError::Unanswered { attempts: 1, last: error.to_string(), may_have_executed: false },
     }
 }
 

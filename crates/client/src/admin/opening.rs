@@ -5,11 +5,12 @@
 
 use tokio::time::Instant;
 use tributary_chain::operation::OpenAccount;
-use tributary_chain::placement::{PlaceAccount, without_slot};
+use tributary_chain::placement::{PlaceAccount, ReserveName, without_slot};
 use tributary_chain::{Action, Operation};
 use tributary_transport::Backoff;
 use tributary_types::{AccountId, AccountName, AssetId, OutcomeCode, PublicKey, Receipt};
 
+use super::first_use::not_submitted;
 use super::operations::committed;
 use crate::pay::reasons::reason;
 use crate::{Admin, ItemError, OperationError, ResultWithCause, operation};
@@ -48,7 +49,44 @@ impl Admin<'_> {
                 Some(_) => Action::PlaceAccount(PlaceAccount { open, purpose, is_reserved: false }),
             })
         };
-        let mut steps: Vec<_> = users.iter().map(first_step).collect();
+        let steps = users.iter().map(first_step).collect();
+        self.finish_openings(steps).await
+    }
+
+    /// Opens a user account in the slot of the customer `other`, so that one transaction can have both.
+    /// The call can be repeated. It needs version 9 of the rules.
+    ///
+    /// # Errors
+    /// [`OperationError`], with `registry_conflict` if the name or a placement rule demands another slot.
+    pub async fn open_beside(self, user: NewUser, other: AccountId) -> Result<AccountId, OperationError> {
+        let NewUser { name, asset, owner, purpose } = user;
+        let Some(slot) = other.slot().filter(|_| other.is_user() && purpose.is_none()) else {
+            let reason = "an account is opened beside a customer, and without a purpose".to_owned();
+            return Err(OperationError::Refused { code: OutcomeCode::Malformed, reason });
+        };
+        let open = OpenAccount { account: self.client.place_user(&name, asset), asset, owner };
+        // The first step binds the name for good, so the second one must be possible too.
+        for chain in [self.client.chain_of(open.account), self.client.chain_of(other)] {
+            if !self.client.has_version_9(chain).await.map_err(not_submitted)? {
+                let reason = format!("chain {chain} needs version 9 of the rules: run `tributary rules upgrade` first");
+                return Err(ItemError::Refused(reason).into());
+            }
+        }
+        let step = operation(Action::ReserveName(ReserveName { open, slot }));
+        let code = OutcomeCode::RegistryConflict;
+        match self.finish_openings(vec![step]).await.remove(0) {
+            Ok(account) if account.slot() == Some(slot) => Ok(account),
+            Ok(_) => {
+                let reason = "the name already has an account in another slot: choose a new name";
+                Err(OperationError::Refused { code, reason: reason.to_owned() })
+            }
+            Err(error) => Err(error.explained(|it| {
+                (it == code).then(|| "a placement rule wants the account in another slot".to_owned())
+            })),
+        }
+    }
+
+    async fn finish_openings(self, mut steps: Vec<Operation>) -> Vec<Result<AccountId, OperationError>> {
         let results = self.operate_and_place(&mut steps).await;
         let opened = steps.iter().zip(results).map(|(last, result)| {
             let receipt = committed(last.id, result)?.receipt;
@@ -124,6 +162,9 @@ fn next_step(last: &Action, receipt: &Receipt) -> Option<Action> {
         }
         (Action::PlaceAccount(place), Some(account)) if !place.is_reserved => {
             PlaceAccount { open: OpenAccount { account, ..open }, is_reserved: true, ..*place }
+        }
+        (Action::ReserveName(_), Some(account)) => {
+            PlaceAccount { open: OpenAccount { account, ..open }, purpose: None, is_reserved: true }
         }
         // That chain has not received the rule yet.
         (Action::PlaceAccount(place), None) if place.is_reserved => place.clone(),

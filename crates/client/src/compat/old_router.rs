@@ -10,12 +10,13 @@ use tributary_chain::terms::{self, CallerKey, PaymentTerms, Terms};
 use tributary_decisions::key_aliases::{self, SINGLE_READS_MAX};
 use tributary_ledger::KeyScope;
 use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
+use tributary_types::ChainId;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{Canonical, decode, encode};
 
 use crate::connect::routers::Attempt;
-use crate::{AskError, Client};
+use crate::{AsOf, AskError, Client};
 
 impl Client {
     /// The next attempt after a router could not decode this request. `None` if its refusal stands.
@@ -51,6 +52,26 @@ impl Client {
         }
         key_aliases::remove(sender, &payments.0, &mut terms.0, &is_kept);
         Some(self.routers().ask(encode(&request).into(), deadline).await)
+    }
+
+    /// Like [`Client::read_as`]. `None` if an old program refuses the query and the chain's rules are older
+    /// too. Under newer rules the refusal stands, so that an old router hides no debt or escrow.
+    pub(crate) async fn read_of_version_9<T>(
+        &self,
+        chain: ChainId,
+        query: Query,
+        asked: &'static str,
+        pick: impl FnOnce(AnswerValue) -> Option<T>,
+    ) -> Result<Option<AsOf<T>>, AskError> {
+        let refusal = match self.read_as(chain, query, asked, pick).await {
+            Err(refusal @ AskError::Refused(_)) => refusal,
+            answer => return answer.map(Some),
+        };
+        if self.has_version_9(chain).await? { Err(refusal) } else { Ok(None) }
+    }
+
+    pub(crate) async fn has_version_9(&self, chain: ChainId) -> Result<bool, AskError> {
+        Ok(self.admin().rules_of(chain).await?.value.version > RULES_OF_THIRD_RELEASE)
     }
 
     async fn is_key_kept(&self, key: KeyScope) -> Result<bool, AskError> {
@@ -91,9 +112,12 @@ pub(crate) fn probe() -> Bytes {
 
 fn reason_to_upgrade(request: &RouterRequest) -> Option<&'static str> {
     if let RouterRequest::PayWithTerms { terms, .. } = request
-        && terms.0.iter().any(|it| it.terms.cancellation.is_some())
+        && let Some(newer) = terms.0.iter().find(|it| it.terms.need_version_9())
     {
-        return Some("the router cannot cancel a payment: upgrade it");
+        return Some(match newer.terms.cancellation {
+            Some(_) => "the router cannot cancel a payment: upgrade it",
+            None => "the router knows no transactions or escrows: upgrade it",
+        });
     }
     needs_version_8(request).then_some(
         "the router knows no documents, signers, charter or clearing: upgrade the programs first",

@@ -144,7 +144,12 @@ impl Client {
         payment: &Payment,
     ) -> Result<Option<DocumentProof>, AskError> {
         self.following(|client| async move {
-            for chain in client.chains_of(routing_account(payment.debit, payment.credit)) {
+            let mut chains = client.chains_of(routing_account(payment.debit, payment.credit));
+            // A customer's transaction can have a leg between merchants.
+            if payment.debit.is_merchant() && payment.credit.is_merchant() {
+                chains.extend(client.user_chains());
+            }
+            for chain in chains {
                 let query = Query::ProveDocument(payment.id);
                 let answer = client.read_as(chain, query, "a document", |value| match value {
                     AnswerValue::DocumentProof(proof) => Some(proof),

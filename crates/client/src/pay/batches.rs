@@ -8,7 +8,7 @@ use tributary_decisions::sdk::undecided::{ResultWithCause, Undecided, without_ca
 use tributary_keys::{DeviceError, Signer};
 use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::subjects_of;
-use tributary_routing::{RouteError, route};
+use tributary_routing::{RouteError, route, route_account};
 use tributary_types::{OutcomeCode, PaymentId, Signature, SigningKey, TimeMs};
 use tributary_wire::router::{Outcome, RouterRequest};
 use tributary_wire::{Canonical, encode};
@@ -93,7 +93,12 @@ impl Client {
         let routes = &self.known_shape().routes;
         let mut by_chain = std::collections::BTreeMap::<_, Vec<_>>::new();
         for request in requests {
-            by_chain.entry(route(request.parts().0, routes)?).or_default().push(request);
+            let (payment, terms, _) = request.parts();
+            let chain = match terms.and_then(|it| it.purpose.transaction()) {
+                Some(transaction) => route_account(transaction.account, routes),
+                None => route(payment, routes)?,
+            };
+            by_chain.entry(chain).or_default().push(request);
         }
         let mut batches = Vec::new();
         for (chain, requests) in by_chain {

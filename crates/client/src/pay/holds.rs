@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use tributary_chain::set_rules::TermLimits;
+use tributary_chain::terms::Escrow;
 use tributary_ledger::AccountHolds;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, ChainId, Detail, OutcomeCode, PaymentId, TimeMs};
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_types::{AccountId, Amount, ChainId, Detail, OutcomeCode, PaymentId, Position, TimeMs};
+use tributary_wire::query::{AnswerValue, ESCROWS_PER_READ_MAX, Query};
 use tributary_wire::router::Outcome;
 
 use crate::connect::client::{AsOf, Client};
@@ -47,7 +48,7 @@ impl Client {
         customer: Option<AccountId>,
     ) -> Result<HoldReport, LookupError> {
         self.following(|client| async move {
-            let (_, payment, receipt) = client.look_up(id, customer, OutcomeCode::Held).await?;
+            let (_, payment, receipt, _) = client.look_up(id, customer, OutcomeCode::Held).await?;
             let chain = client.chain_of(payment.debit);
             let open = client.read_as(chain, Query::Hold(payment.debit, id), "a hold", |value| {
                 match (value, receipt.detail()) {
@@ -74,6 +75,36 @@ impl Client {
         customer: Option<AccountId>,
     ) -> Result<Payment, LookupError> {
         Ok(self.look_up(id, customer, OutcomeCode::Held).await?.1)
+    }
+
+    /// The keys and document of a hold in escrow, also after its end. `None` for a plain or unknown hold.
+    ///
+    /// # Errors
+    /// As [`Client::escrows`].
+    pub async fn escrow(&self, payer: AccountId, hold: PaymentId) -> Result<Option<Escrow>, AskError> {
+        match self.look_up(hold, Some(payer), OutcomeCode::Held).await {
+            Ok((chain, _, _, position)) => Ok(self.escrows(chain, &[position]).await?.pop().flatten()),
+            Err(LookupError::Unknown(_) | LookupError::NotHeld(..)) => Ok(None),
+            Err(LookupError::Ask(error)) => Err(error),
+            Err(error) => Err(AskError::Refused(error.to_string())),
+        }
+    }
+
+    /// For each outcome of a chain, its escrow. `None` if it is no escrow of this certificate's accounts.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer, or if it can have escrows and the router is too old to tell.
+    pub async fn escrows(&self, chain: ChainId, positions: &[Position]) -> Result<Vec<Option<Escrow>>, AskError> {
+        let mut all = Vec::with_capacity(positions.len());
+        for page in positions.chunks(ESCROWS_PER_READ_MAX) {
+            let query = Query::Escrows(page.to_vec());
+            let answer = self.read_of_version_9(chain, query, "escrows", |value| match value {
+                AnswerValue::Escrows(escrows) if escrows.len() == page.len() => Some(escrows),
+                _ => None,
+            });
+            all.extend(answer.await?.map_or_else(|| vec![None; page.len()], |it| it.value));
+        }
+        Ok(all)
     }
 
     /// The state of a hold that was just submitted. `hold` and `outcome` have the id and the outcome

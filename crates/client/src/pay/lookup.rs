@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use thiserror::Error;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId, PaymentKind, Receipt};
+use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId, PaymentKind, Position, Receipt};
 use tributary_wire::query::Query;
 
 use crate::connect::client::Client;
@@ -43,6 +43,9 @@ pub enum LookupError {
     /// A plain refund would pay the dealer.
     #[error("{0} is a leg of an exchange, so its refund needs a quote back")]
     IsExchange(PaymentId),
+    /// No chain has a payment of the named payer with this id.
+    #[error("{0} is not a committed payment or transaction")]
+    NoTransaction(PaymentId),
     /// A chain did not answer.
     #[error(transparent)]
     Ask(#[from] AskError),
@@ -93,7 +96,7 @@ impl Client {
         id: PaymentId,
         customer: Option<AccountId>,
         wanted: OutcomeCode,
-    ) -> Result<(ChainId, Payment, Receipt), LookupError> {
+    ) -> Result<(ChainId, Payment, Receipt, Position), LookupError> {
         self.following(|client| async move {
             let chains = client.chains_to_search(customer);
             let (mut matches, mut otherwise) = (Vec::new(), LookupError::Unknown(id));
@@ -103,22 +106,22 @@ impl Client {
                 if outcome.is_withheld {
                     otherwise = withheld(id).into();
                 }
-                let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt)));
-                match found.filter(|(it, _)| is_payment_of(it, customer)) {
-                    Some((payment, receipt)) if receipt.code == wanted => {
-                        matches.push((chain, payment, receipt))
+                let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt, it.position)));
+                match found.filter(|(it, ..)| is_payment_of(it, customer)) {
+                    Some((payment, receipt, position)) if receipt.code == wanted => {
+                        matches.push((chain, payment, receipt, position))
                     }
-                    Some((_, receipt)) if wanted.is_committed() => {
+                    Some((_, receipt, _)) if wanted.is_committed() => {
                         otherwise = LookupError::NotPaid(id, receipt.code)
                     }
-                    Some((_, receipt)) => otherwise = LookupError::NotHeld(id, receipt.code),
+                    Some((_, receipt, _)) => otherwise = LookupError::NotHeld(id, receipt.code),
                     None => {}
                 }
             }
             match matches[..] {
                 [] => Err(otherwise),
                 [only] => Ok(only),
-                [(_, one, _), (_, other, _), ..] => {
+                [(_, one, ..), (_, other, ..), ..] => {
                     Err(LookupError::Ambiguous(id, one.debit, other.debit))
                 }
             }

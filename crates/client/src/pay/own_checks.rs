@@ -66,6 +66,9 @@ impl Client {
                     ))
                     .await
                     .map_err(|it| it.to_string())?);
+            let is_same = is_same
+                && (request.terms().purpose.transaction().is_none()
+                    || self.has_booked(request, id).await.map_err(|it| it.to_string())?);
             if is_same { Ok(()) } else { Err("the proof is of another outcome".to_owned()) }
         };
         let unknown = |reason| PayError::Unknown { id: request.payment().id, reason };

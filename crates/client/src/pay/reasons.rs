@@ -1,5 +1,7 @@
 //! Why a payment or operation was refused, in words for people.
 
+use std::collections::BTreeSet;
+
 use tokio::time::{Instant, timeout_at};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -74,6 +76,36 @@ impl Client {
         }
     }
 
+    /// The receipt of a transaction does not tell which leg was refused, so the reason must not blame the first.
+    pub(super) fn reword_for_transaction(&self, request: &Request, error: &mut PayError) {
+        let Some(terms) = request.terms().purpose.transaction() else { return };
+        let (PayError::Refused { outcome, reason, .. }
+        | PayError::NotAccepted { outcome: Some(outcome), reason, .. }) = error
+        else {
+            return;
+        };
+        let receipt = outcome.receipt;
+        let cause = match (receipt.detail(), receipt.code) {
+            // The first use may have moved money.
+            (_, OutcomeCode::IdReused | OutcomeCode::KeyReused) => return,
+            (Detail::Available(available), _) => format!(
+                "a payer has {} available, which does not cover its leg in its turn",
+                self.money(available, request.payment().asset)
+            ),
+            _ if receipt.cancelled_for() == Some(OutcomeCode::InsufficientFunds) => {
+                let merchants = terms.legs.iter().filter(|leg| leg.payer.is_merchant());
+                let ids: BTreeSet<_> = merchants.map(|leg| leg.payer.to_string()).collect();
+                match Vec::from_iter(ids).join(", ").as_str() {
+                    "" => "the lender lacks money".to_owned(),
+                    ids => format!("one of the paying merchants ({ids}) lacks money or credit"),
+                }
+            }
+            (_, code) if code.reason().starts_with("the paye") => code.reason().replacen("the", "a", 1),
+            _ => std::mem::take(reason),
+        };
+        *reason = format!("{cause}; no leg has moved");
+    }
+
     /// Adds the first payment of the key to `key_reused`. The error stands without it too, so it is
     /// returned as it is if the chain does not tell that payment.
     pub(crate) async fn naming_first_use(
@@ -82,7 +114,7 @@ impl Client {
         mut error: PayError,
         deadline: Instant,
     ) -> PayError {
-        let Payment { debit, credit, .. } = request.sent();
+        let (debit, credit) = request.key_parties();
         if let PayError::NotAccepted { outcome: Some(outcome), reason, first, .. } = &mut error
             && outcome.receipt.code == OutcomeCode::KeyReused
             && let Some(key) = request.terms().key

@@ -15,7 +15,7 @@ use crate::pay::id::new_payment_id;
 use crate::pay::lookup::{LookupError, is_payment_of};
 use crate::pay::request::Request;
 
-const NO_PROOF: AskError = AskError::OtherAnswer { asked: "the proof of a payment" };
+pub(super) const NO_PROOF: AskError = AskError::OtherAnswer { asked: "the proof of a payment" };
 
 /// A committed payment to a merchant or transfer between customers, with the proof that its refunds need.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl Client {
         let (chain, payment, proved) = match self.proved_directly(id, customer).await? {
             Some(found) => found,
             None => {
-                let (chain, payment, receipt) =
+                let (chain, payment, receipt, _) =
                     self.look_up(id, customer, OutcomeCode::Committed).await?;
                 if receipt.exchange_step().is_some() {
                     return Err(LookupError::IsExchange(id));
@@ -219,7 +219,12 @@ impl Client {
         payment: &Payment,
         paid: TimeMs,
     ) -> Result<Option<Amount>, AskError> {
-        let (account, paid) = (refund_account(payment), refund_time(payment, paid));
+        self.sum_if_kept(refund_account(payment), payment, paid).await
+    }
+
+    /// `account` is the one under which the chain keeps the sum.
+    pub(super) async fn sum_if_kept(&self, account: AccountId, payment: &Payment, paid: TimeMs) -> Result<Option<Amount>, AskError> {
+        let paid = refund_time(payment, paid);
         let sum = self.refunded(account, payment.id).await?;
         if !sum.is_zero() {
             return Ok(Some(sum));

@@ -9,18 +9,19 @@ use std::time::Duration;
 
 use tributary_chain::signers::{JointSignature, joint_message};
 use tributary_chain::terms::{
-    CallerKey, Leg, Purpose, Terms, approval_message, end_to_end, owner_message,
+    CallerKey, Escrow, EscrowHold, Leg, Purpose, Terms, TransactionError, TransactionLeg, TransactionTerms, approval_message, end_to_end, owner_message,
 };
 use tributary_ledger::{Balance, KeptKey};
+use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    Amount, Hash, InstitutionId, PaymentId, PaymentRecord, Reference, Signature, SigningKey,
+    AccountId, Amount, AssetId, Hash, InstitutionId, PaymentId, PaymentRecord, Reference, Signature, SigningKey,
     TimeMs, millis,
 };
 
 use crate::{DocumentFingerprint, Key, PaymentDraft, new_payment_id};
 
-/// A payment, refund, hold, capture, void, split or exchange, for [`Client::send`](crate::Client::send).
+/// A payment, refund, hold, capture, void, split, transaction or exchange, for [`Client::send`](crate::Client::send).
 ///
 /// A [`PaymentDraft`] converts into the request of a plain payment. Every constructor makes a new
 /// id or takes that of the draft. To repeat a request safely, keep its id or give it a [`Key`].
@@ -48,8 +49,15 @@ impl Request {
         Self::new(*draft.payment(), Purpose::Hold { duration_ms: millis(duration) })
     }
 
+    /// A hold whose captures and voids need [an approval](Self::with_approval) by the escrow's keys.
+    /// It needs protocol version 9.
+    pub fn escrow(draft: &PaymentDraft, duration: Duration, escrow: Escrow) -> Self {
+        let hold = EscrowHold { duration_ms: millis(duration), escrow };
+        Self::new(*draft.payment(), Purpose::Escrow(Box::new(hold)))
+    }
+
     /// Pays `amount` out of a hold. `hold` is the [`payment`](Self::payment) of the hold's
-    /// request. Only the merchant's institution may capture.
+    /// request. The merchant's institution may capture, and for an escrow also the payer's.
     pub fn capture(hold: &Payment, amount: Amount) -> Self {
         Self::capture_with_legs(hold, amount, Vec::new())
     }
@@ -63,7 +71,7 @@ impl Request {
         )
     }
 
-    /// Releases the rest of a hold. Only the merchant's institution may do so.
+    /// Releases the rest of a hold. The same institutions may do so as may capture it.
     pub fn void(hold: &Payment) -> Self {
         Self::new(Payment { id: new_payment_id(), ..*hold }, Purpose::Void(hold.id))
     }
@@ -72,6 +80,21 @@ impl Request {
     /// an [`Order`](crate::Order), a retry must have the same merchant first.
     pub fn split(first: &PaymentDraft, further: Vec<Leg>) -> Self {
         Self::new(*first.payment(), Purpose::Split(further))
+    }
+
+    /// Books the legs in their order, all or none. The chain of `account` executes them and keeps the
+    /// [`Key`], so a retry must name the same account. It needs protocol version 9.
+    ///
+    /// # Errors
+    /// [`TransactionError`], which says what to send instead.
+    pub fn transaction(account: AccountId, asset: AssetId, legs: Vec<TransactionLeg>) -> Result<Self, TransactionError> {
+        Self::of_transaction(TransactionTerms { account, legs, reversal: None }, asset)
+    }
+
+    pub(super) fn of_transaction(terms: TransactionTerms, asset: AssetId) -> Result<Self, TransactionError> {
+        terms.check()?;
+        let payment = terms.payments(new_payment_id(), asset, Reference::default())[terms.submitted()];
+        Ok(Self::new(payment, Purpose::Transaction(Box::new(terms))))
     }
 
     pub(crate) const fn new(payment: Payment, purpose: Purpose) -> Self {
@@ -121,7 +144,7 @@ impl Request {
         Self { payment: Payment { reference, ..self.payment }, owner_signature: None, ..self }
     }
 
-    /// The same request, signed by the payer's owner. Captures and voids need no signature.
+    /// The same request, signed by the payer's owner. Captures and voids do not need this.
     pub fn signed(self, cluster: &Hash, owner: &SigningKey) -> Self {
         let signature = owner.sign(&self.signing_hash(cluster));
         self.with_signature(signature)
@@ -169,7 +192,7 @@ impl Request {
         Self { terms, has_terms: true, ..self }
     }
 
-    /// What the signers that a rule names sign, if the institution `sender` is to submit the request before
+    /// What the signers of a rule or escrow sign, if the institution `sender` is to submit the request before
     /// `expires`. It covers the [`Key`] and all else but the id.
     #[must_use]
     pub fn approval_hash(&self, cluster: &Hash, sender: InstitutionId, expires: TimeMs) -> Hash {
@@ -214,6 +237,26 @@ impl Request {
         self.terms.purpose.exchange().and_then(|it| it.legs(id, reference)).unwrap_or_default()
     }
 
+    /// The legs of a transaction, in the order of the request. It is empty for any other request.
+    #[must_use]
+    pub fn transaction_legs(&self) -> Vec<(Payment, TransactionLeg)> {
+        let Some(terms) = self.terms.purpose.transaction() else { return Vec::new() };
+        let Payment { id, asset, reference, .. } = self.payment;
+        terms.payments(id, asset, reference).into_iter().zip(terms.legs.iter().copied()).collect()
+    }
+
+    /// The payer and payee under which its key is kept.
+    pub(super) fn key_parties(&self) -> (AccountId, AccountId) {
+        let Payment { debit, credit, .. } = self.sent();
+        self.terms.purpose.transaction().map_or((debit, credit), |it| (it.account, it.account))
+    }
+
+    /// The account whose chain executes it.
+    pub(super) fn routing_account(&self) -> AccountId {
+        let of_record = routing_account(self.payment.debit, self.payment.credit);
+        self.terms.purpose.transaction().map_or(of_record, |it| it.account)
+    }
+
     /// Whether it is sent in the form with terms, which needs protocol version 6.
     #[must_use]
     pub const fn has_terms(&self) -> bool {
@@ -238,9 +281,11 @@ impl Request {
         self.legs().map(|leg| Balance::from(leg.amount)).sum()
     }
 
-    /// Its payment, then the further legs of a split or capture. A refund names one of these.
+    /// Its payment, then the further legs of a split, capture or transaction. A refund names one of these.
     pub fn legs(&self) -> impl Iterator<Item = Payment> {
-        tributary_chain::terms::legs(&self.payment, self.terms.purpose.legs())
+        let mut others: Vec<_> = self.transaction_legs().iter().map(|it| it.0).collect();
+        others.retain(|leg| leg.id != self.payment.id);
+        tributary_chain::terms::legs(&self.payment, self.terms.purpose.legs()).chain(others)
     }
 }
 

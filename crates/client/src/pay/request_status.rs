@@ -5,12 +5,11 @@ use tributary_chain::terms::Purpose;
 use tributary_decisions::sdk::verdict::{
     ChainAnswer, LocatedOutcome, PaymentReport, Verdict, is_refused_unchecked,
 };
-use tributary_routing::routing_account;
 use tributary_types::OutcomeClass::{
     Committed, Expired, Held, NotAccepted, Pending, Refused, Voided,
 };
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, Link, OutcomeCode};
+use tributary_types::{AccountId, ChainId, Link, OutcomeCode};
 use tributary_wire::query::{PaymentFound, Query};
 
 use crate::connect::client::Client;
@@ -46,14 +45,15 @@ impl Client {
     ) -> BoxFuture<'a, Result<PaymentReport, AskError>> {
         Box::pin(async move {
             self.following(|client| async move {
-                let (payment, sent) = (request.payment(), request.sent());
+                let (payment, routing) = (request.payment(), request.routing_account());
+ let (payer, payee) = request.key_parties();
 
                 // The id comes first: the key is then read no earlier than the time that ends the id.
-                let answer = client.closest_outcome(payment).await?;
+                let answer = client.closest_outcome(routing, payment).await?;
                 let until =
                     payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
                 // A stranger's refused copy uses up neither the key, nor the id on the payer's chain.
-                let home = client.chain_of(routing_account(payment.debit, payment.credit));
+                let home = client.chain_of(routing);
                 let can_execute =
                     answer.time <= until && (request.terms().key.is_some() || answer.chain != home);
                 // A cancellation's terms are unchecked, so only the key shows that it was the caller's.
@@ -65,10 +65,10 @@ impl Client {
                     answer.found.filter(|it| !(can_execute && may_be_foreign(it.receipt.code)));
                 let mut candidates = vec![(payment.id, answer.chain, own)];
                 if let Some(key) = request.terms().key
-                    && let Some(kept) = client.kept_key(Key(key), sent.debit, sent.credit).await?
+                    && let Some(kept) = client.kept_key(Key(key), payer, payee).await?
                 {
                     let first =
-                        client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
+                        client.closest_outcome(routing, &Payment { id: kept.id, ..*payment }).await?;
                     candidates.insert(0, (kept.id, first.chain, first.found));
                 }
                 // The own id counts too: another payment may have taken the key after it expired.
@@ -100,9 +100,9 @@ impl Client {
     }
 
     /// Asks every chain that may have executed the payment. The time is the earliest of them.
-    async fn closest_outcome(&self, payment: &Payment) -> Result<ChainAnswer, AskError> {
+    async fn closest_outcome(&self, routing: AccountId, payment: &Payment) -> Result<ChainAnswer, AskError> {
         let mut answers = Vec::new();
-        for chain in self.chains_of(routing_account(payment.debit, payment.credit)) {
+        for chain in self.chains_of(routing) {
             answers.push(self.read_outcome(chain, Query::Outcome(payment.id)).await?.answer);
         }
         let time = answers.iter().map(|answer| answer.time).min().unwrap_or_default();
@@ -140,7 +140,7 @@ impl Client {
             return Ok(false);
         }
         Ok(match terms.purpose {
-            Purpose::Hold { .. } => receipt.code == OutcomeCode::Held,
+            Purpose::Hold { .. } | Purpose::Escrow(_) => receipt.code == OutcomeCode::Held,
             Purpose::Void(_) => receipt.code == OutcomeCode::Voided,
             Purpose::Split(_) | Purpose::Capture(_) | Purpose::SplitCapture(_) => {
                 self.has_exactly_its_legs(chain, request).await?
@@ -148,6 +148,7 @@ impl Client {
             Purpose::Exchange(_) => {
                 Box::pin(self.has_legs_of(chain, request, receipt.code)).await?
             }
+            Purpose::Transaction(_) => Box::pin(self.has_booked(request, payment.id)).await?,
             _ => !receipt.code.is_hold_or_void(),
         })
     }

@@ -173,16 +173,16 @@ impl Client {
         for chain in self.chains_of(hold.debit) {
             let mut entries = self.history_between(chain, hold, &period).await?;
             is_complete &= entries.len() < HISTORY_ENTRIES_MAX;
-            entries.retain(|it| {
-                it.payment.debit == hold.debit
-                    && it.receipt.link() == Some(Link::CaptureOf(hold.id))
-            });
+            entries.retain(|it| it.payment.debit == hold.debit);
             // They are newest first, and a later capture can have the same block time.
             let start = entries.iter().position(|it| it.payment.id == id).map_or(0, |at| at + 1);
             for earlier in &entries[start..] {
-                let legs = self.split_on(chain, earlier.payment.id).await?;
-                left = left.saturating_sub(legs.total().get());
+                if earlier.receipt.link() == Some(Link::CaptureOf(hold.id)) {
+                    let legs = self.split_on(chain, earlier.payment.id).await?;
+                    left = left.saturating_sub(legs.total().get());
+                }
             }
+            left = left.saturating_sub(self.taken_by_legs(chain, &entries[start..], hold).await?);
         }
         if left > 0 && !is_complete {
             return Err(history_too_long(id).into());
@@ -277,6 +277,7 @@ impl Client {
                 };
                 sum = sum.saturating_add(amount.get());
             }
+            sum = sum.saturating_add(self.taken_by_legs(chain, &entries[start..], paid).await?);
             // All refunds are found, so a retry need not wait for a chain that is down.
             if !first.code.is_refused() && sum >= paid.amount.get() - first.amount.get() {
                 return Ok((sum, true));

@@ -33,7 +33,10 @@ impl Client {
     /// new key.
     pub async fn send(&self, request: impl Into<Request>) -> Result<Done, PayError> {
         let (request, deadline) = (request.into(), Instant::now() + self.deadline());
-        let result = self.submit(std::slice::from_ref(&request)).await.remove(0);
+        let result = match request.terms().purpose.transaction() {
+            Some(_) => Box::pin(self.submit_transaction(&request)).await.map_err(|it| it.error),
+            None => self.submit(std::slice::from_ref(&request)).await.remove(0),
+        };
         self.conclude(&request, result, deadline).await
     }
 
@@ -145,7 +148,10 @@ impl Client {
                 );
                 Err(PayError::NotAccepted { id, reason, outcome: Some(outcome), first })
             }
-            Err(error) => Err(self.naming_first_use(request, error, deadline).await),
+            Err(mut error) => {
+                self.reword_for_transaction(request, &mut error);
+                Err(self.naming_first_use(request, error, deadline).await)
+            }
         }
     }
 
@@ -186,7 +192,8 @@ impl Client {
         };
         // If the key has expired just now, the outcome still stands. An error would invite a
         // retry, which would pay again.
-        let kept = self.kept_key(Key(key), payment.debit, payment.credit).await?;
+        let (payer, payee) = request.key_parties();
+        let kept = self.kept_key(Key(key), payer, payee).await?;
         let id = kept.map_or(payment.id, |kept| kept.id);
         // An idempotency key that has migrated to another chain keeps the outcome, but not its position.
         if kept.is_some_and(|kept| kept.position.is_none())

@@ -43,7 +43,7 @@ impl Client {
         id: PaymentId,
         customer: Option<AccountId>,
     ) -> Result<Split, LookupError> {
-        let (chain, _, receipt) = self.look_up(id, customer, OutcomeCode::Committed).await?;
+        let (chain, _, receipt, _) = self.look_up(id, customer, OutcomeCode::Committed).await?;
         let first = if let Some(Link::LegOf(first)) = receipt.link() { first } else { id };
         Ok(self.split_on(chain, first).await?)
     }

@@ -14,6 +14,7 @@
 //! holds two pages for each chain, however long the statement is.
 
 pub(crate) mod customer;
+pub(crate) mod past_balance;
 
 use std::ops::Range;
 

@@ -1,8 +1,10 @@
 //! Reads accounts and merchants.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::BoxFuture;
 use tributary_ledger::proof::ProvedLeaf;
-use tributary_ledger::{AccountView, MerchantView, ProxyView};
+use tributary_ledger::{AccountView, CreditLine, MerchantView, ProxyView};
 use tributary_types::{AccountId, ChainId};
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query};
 
@@ -105,6 +107,53 @@ impl Client {
             Ok(Some(MerchantReport { merchant, proxies }))
         })
         .await
+    }
+
+    /// The credit line and debt of a customer or merchant; `None` if it has no line.
+    ///
+    /// # Errors
+    /// [`AskError`] if its chain does not answer, or if it can have debts and the router is too old to tell.
+    pub async fn credit_line(&self, account: AccountId) -> Result<Option<AsOf<CreditLine>>, AskError> {
+        self.following(|client| async move {
+            let lines = client.credit_lines_on(client.chain_of(account), &[account]).await?;
+            Ok(lines.into_iter().next())
+        })
+        .await
+    }
+
+    /// As [`Client::credit_line`] for many accounts, in their order. Those that the certificate may not
+    /// read have `None`.
+    ///
+    /// # Errors
+    /// As [`Client::credit_line`].
+    pub async fn credit_lines(&self, accounts: &[AccountId]) -> Result<Vec<Option<CreditLine>>, AskError> {
+        self.following(|client| async move {
+            let (mut by_chain, mut lines) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+            for &account in accounts {
+                if client.access().covers(account) && account.slot().is_some() {
+                    by_chain.entry(client.chain_of(account)).or_default().push(account);
+                }
+            }
+            for (chain, accounts) in by_chain {
+                for page in accounts.chunks(PAGE_ENTRIES_MAX as usize) {
+                    for line in client.credit_lines_on(chain, page).await? {
+                        lines.insert(line.value.account, line.value);
+                    }
+                }
+            }
+            Ok(accounts.iter().map(|account| lines.get(account).cloned()).collect())
+        })
+        .await
+    }
+
+    async fn credit_lines_on(&self, chain: ChainId, accounts: &[AccountId]) -> Result<Vec<AsOf<CreditLine>>, AskError> {
+        let query = Query::CreditLines(accounts.to_vec());
+        let answer = self.read_of_version_9(chain, query, "credit lines", |value| match value {
+            AnswerValue::CreditLines(lines) if lines.len() == accounts.len() => Some(lines),
+            _ => None,
+        });
+        let Some(AsOf { height, time, value: lines, .. }) = answer.await? else { return Ok(Vec::new()) };
+        Ok(lines.into_iter().flatten().map(|value| AsOf { chain, height, time, value }).collect())
     }
 
     /// The merchants that the certificate may read, page by page, oldest first.

@@ -3,8 +3,8 @@
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Batch, Body, Certificate, Header};
 use tributary_client::{
-    AccountStatus, Amount, BlockHeight, ChainId, Genesis, ItemError, OnNoHeadroom, OperationError,
-    Outcome, OutcomeCode, PayError, Payment, Position, Receipt, status_change,
+    AccountStatus, Amount, BlockHeight, ChainId, Funding, Genesis, ItemError, OnNoHeadroom, OperationError,
+    Outcome, OutcomeCode, PayError, Payment, Position, Receipt, Request, TransactionLeg, status_change,
 };
 use tributary_ledger::outcome::{BlockOutcomes, receipts_root};
 use tributary_ledger::proof::{BlockProof, OutcomeProof};
@@ -153,6 +153,38 @@ async fn only_an_answer_for_the_payment_replaces_its_temporary_refusal() {
         assert!(matches!(&router.asked()[..], [_, RouterRequest::PayWithTerms { terms, .. }]
             if terms.0[0].terms.only_cancel()));
     }
+}
+
+/// Only the second submission names no merchant. The one with the number `funded` commits.
+async fn send_with_low_float(funded: Option<usize>, cancelled: OutcomeCode) -> Result<(), PayError> {
+    let Payment { debit: payee, credit: payer, amount, asset, .. } = *draft(0).payment();
+    let (label, funding) = ("promotion".parse().unwrap(), Funding::Balance);
+    let request = Request::transaction(payee, asset, vec![TransactionLeg { label, payer, payee, amount, funding }]);
+    let (setup, mut count) = (Setup::new(), 0);
+    let (listener, _) = setup.router(move |request| {
+        let RouterRequest::PayWithTerms { terms, .. } = request else { panic!("{request:?}") };
+        count += 1;
+        let (code, detail) = match terms.0[0].terms.cancellation {
+            Some(cause) => (cancelled, u128::from(cause)),
+            None if funded == Some(count) => (OutcomeCode::Committed, 0),
+            None => (OutcomeCode::FloatTooLow, if count == 2 { 0 } else { payer.get() }),
+        };
+        let receipt = Receipt::refused(code, Amount::new(detail));
+        Some(RouterReply::Outcomes(vec![committed().map(|it| Outcome { receipt, ..it })]))
+    });
+    setup.client(&[&listener]).await.send(request.unwrap()).await.map(drop)
+}
+
+#[tokio::test]
+async fn a_transaction_waits_for_a_float_and_is_cancelled_if_its_merchant_stays_short() {
+    let (funded, short, paid_meanwhile) = tokio::join!(
+        send_with_low_float(Some(3), OutcomeCode::RegistryConflict),
+        send_with_low_float(None, OutcomeCode::RegistryConflict),
+        send_with_low_float(None, OutcomeCode::Committed),
+    );
+    assert_eq!((funded, paid_meanwhile), (Ok(()), Ok(())));
+    let Err(PayError::Refused { reason, .. }) = short else { panic!("{short:?}") };
+    assert!(reason.ends_with("lacks money or credit; no leg has moved"), "{reason}");
 }
 
 #[tokio::test]
