@@ -14,6 +14,7 @@
 //! on their expiry in one block, no group that needs several messages for its accounts or holds, and no
 //! lying quorums. Other checks cover a lying quorum. In clearing it has no warnings, and no limit on
 //! members, turnovers and the journal. It has no quotas, and no limit on policies, orders and dealers.
+//! It has no limit on escrows, or on the fees and loans of one block.
 //!
 //! Read [`chain`] first, then [`payments`]. Optional features are in `features/*/model`.
 
@@ -22,6 +23,7 @@ pub mod channel;
 pub mod choices;
 pub mod compare;
 pub(crate) mod consortium;
+mod credit;
 mod current_rules;
 pub(crate) mod difference;
 mod engine;
@@ -164,6 +166,7 @@ impl Model {
         for batch in &body.batches {
             chain.run_batch(batch);
         }
+        chain.collect_debts();
         chain.end_block(choices)?;
         chain.number_notices();
         body.step.iter().for_each(|step| chain.take_step(step));

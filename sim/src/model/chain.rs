@@ -17,6 +17,7 @@ use tributary_types::{
 
 use super::channel::{Accepted, Channel, Sent};
 use super::choices::Choices;
+use super::credit::Line;
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
 use super::engine::Engine;
@@ -52,6 +53,7 @@ pub struct Chain {
     /// The one that has begun after the restore.
     pub(crate) epoch: Option<ShortId>,
     pub(super) floats: Floats,
+    pub(super) credit_lines: BTreeMap<AccountId, Line>,
     pub(crate) accounts: BTreeMap<AccountId, Account>,
     /// The usual ids of names whose accounts a rule has placed: each with its asset and that account.
     pub(super) pointers: BTreeMap<AccountId, (AssetId, AccountId)>,
@@ -150,6 +152,7 @@ impl Chain {
             restore: None,
             epoch: None,
             floats: Floats::default(),
+            credit_lines: BTreeMap::new(),
             governance: Governance::default(),
             clearing: Clearing::default(),
             compliance: Compliance::default(),

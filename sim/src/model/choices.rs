@@ -55,6 +55,8 @@ pub(super) enum Told {
     Positions(AssetId),
     Accounts,
     Holds,
+    Escrows,
+    CreditLines,
     Orders,
     Refunded(Vec<Refunded>),
     Keys(Vec<KeyRow>),

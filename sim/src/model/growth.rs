@@ -25,6 +25,7 @@ use super::chain::Chain;
 use super::channel::Channel;
 use super::choices::Told;
 use super::consortium::Known;
+use super::credit::Line;
 use super::difference::{Difference, expect};
 use super::terms::{Hold, Key, Refunded};
 use crate::features::charter::model::Notice;
@@ -87,6 +88,7 @@ pub(crate) enum Note {
     },
     Accounts(Vec<(AccountId, Row)>),
     Holds(Vec<Hold>),
+    CreditLines(Vec<(AccountId, Line)>),
     Orders(BTreeMap<AccountId, Vec<Executed>>),
     Refunded(Vec<Refunded>),
     /// With the slots of the group.
@@ -199,6 +201,11 @@ impl Chain {
             }
             Note::Accounts(rows) => return self.take_accounts(source, rows),
             Note::Holds(holds) => self.take_holds(holds),
+            Note::CreditLines(lines) => {
+                self.credit_lines.extend(lines.clone());
+                lines.iter().for_each(|(id, _)| self.note_income(*id));
+                self.block.seen.push("credit: lines moved");
+            }
             Note::Orders(orders) => {
                 self.compliance.orders.extend(orders.clone());
                 self.block.seen.push("orders: moved");

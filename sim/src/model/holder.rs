@@ -148,7 +148,7 @@ impl Chain {
     /// An account; for a merchant, the proxy or merchant on this chain.
     pub(crate) fn holder(&self, id: AccountId) -> Option<Holder> {
         if let Some(account) = self.accounts.get(&id) {
-            let balance = || self.unblocked(id, account.credits - account.debits - self.held(id));
+            let balance = || self.surplus(id);
             return Some(Holder {
                 asset: account.asset,
                 status: account.status,
@@ -175,7 +175,7 @@ impl Chain {
             asset: merchant.asset,
             status: merchant.status,
             pays_when_closed: true,
-            available: Some(self.unblocked(id, merchant.credits - merchant.debits)),
+            available: Some(self.surplus(id)),
             debits: merchant.debits,
             room: TOTAL_MAX.saturating_sub(merchant.credits),
             owner: None,
@@ -202,6 +202,7 @@ impl Chain {
 
     /// Credits a holder that can receive the money. Returns the position of the previous entry.
     pub(super) fn credit(&mut self, id: AccountId, amount: u128, position: Position) -> Position {
+        self.note_income(id);
         let last = if let Some(account) = self.accounts.get_mut(&id) {
             account.credits += amount;
             &mut account.last

@@ -33,6 +33,7 @@ impl Chain {
             (known.totals, known.epoch) = (totals, statement.epoch);
             (known.height, known.time) = (statement.last_height, statement.time);
             self.be_owed(source, row.asset, swept)?;
+            self.note_income(row.account);
         }
         Some(())
     }
@@ -43,30 +44,37 @@ impl Chain {
         request: &FundRequest,
     ) -> Option<()> {
         self.merchants.get(&request.account)?;
-        if self.park_claim(source, request) {
+        let claim = self.follow_markers(source, request);
+        if claim.is_some_and(|on_credit| self.park_claim(source, request, on_credit)) {
             return Some(());
         }
-        self.send_fund(source, request.account, request.amount)
+        self.send_fund(source, request.account, request.amount, claim == Some(true))
     }
 
     /// Grants as much of a request as the merchant has. A frozen merchant pays nothing, and none
-    /// pays what is blocked.
+    /// pays what is blocked. Only a claim on credit gets what the merchant owes or can borrow.
     pub(super) fn send_fund(
         &mut self,
         source: ChainId,
         account: AccountId,
         requested: Amount,
+        on_credit: bool,
     ) -> Option<()> {
         let merchant = self.merchants.get(&account)?;
-        let asset = merchant.asset;
+        let (asset, status) = (merchant.asset, merchant.status);
         let sent = merchant.chains.get(&source).map_or(0, |known| known.funds_sent);
         let balance = merchant.credits - merchant.debits;
         let available = self.unblocked(account, balance);
-        if available < requested.get().min(balance) && merchant.status != AccountStatus::Frozen {
+        if available < requested.get().min(balance) && status != AccountStatus::Frozen {
             self.block.seen.push("orders: blocked money funds no proxy");
         }
-        let mut granted = requested.get().min(available).min(PROXY_TOTAL_MAX - sent);
-        if merchant.status == AccountStatus::Frozen || !self.owe(source, asset, granted) {
+        let most = requested.get().min(PROXY_TOTAL_MAX - sent);
+        let mut granted = most.min(self.surplus(account));
+        let may_borrow = on_credit && status == AccountStatus::Open && most == requested.get();
+        if granted < most && may_borrow && self.lend_for_claim(account, most).is_some() {
+            granted = most;
+        }
+        if status == AccountStatus::Frozen || !self.owe(source, asset, granted) {
             granted = 0;
         }
         if granted > 0 {

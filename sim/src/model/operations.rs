@@ -84,11 +84,12 @@ impl Chain {
             }
             (Action::Clear(order), true) => self.take_agents_order(by, order),
             (Action::Vote(ballot), _) if ballot.chain == self.id => self.vote(by, ballot),
-            _ => self.operate_for_compliance(by, (*id, action), has_right),
+            _ => self.operate_by_account(by, (*id, action), has_right),
         }
     }
 
-    fn operate_for_compliance(
+    /// These run on the chain of their user, or without one on the HF chain.
+    fn operate_by_account(
         &mut self,
         by: InstitutionId,
         (id, action): (PaymentId, &Action),
@@ -102,6 +103,14 @@ impl Chain {
                 Err(OutcomeCode::Malformed.into())
             }
             _ if is_for_hf != self.is_hf() => Err(OutcomeCode::WrongChain.into()),
+            Action::ChangeCredit(_) | Action::ReserveName(_) if !self.version().has_transactions => {
+                Err(OutcomeCode::Malformed.into())
+            }
+            Action::ChangeCredit(order) => self.change_credit(by, order),
+            Action::ReserveName(it) => {
+                self.check_sponsor(AccountClass::User, by, it.open.account, Business::New)?;
+                self.reserve_name(it)
+            }
             Action::ChangeCompliance(change) => self.change_compliance(by, change, has_right),
             Action::ChangeProfile(change) => {
                 self.check_sponsor(AccountClass::User, by, change.account, Business::Existing)?;
@@ -187,6 +196,9 @@ impl Chain {
         check_float(&set.float)?;
         let known = self.merchants.get(&set.account);
         let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
+        if !set.float.target.is_zero() && self.uses_credit(set.account) {
+            return Err(OutcomeCode::StatusConflict.into());
+        }
         merchant.float = set.float;
         self.announce_merchant(set.account, merchant)
     }
@@ -231,7 +243,7 @@ impl Chain {
 
     /// Checks that the account has this class and belongs to this chain, and that the institution
     /// acts for it.
-    fn check_sponsor(
+    pub(super) fn check_sponsor(
         &mut self,
         class: AccountClass,
         by: InstitutionId,
@@ -262,6 +274,8 @@ pub(super) fn user_of(action: &Action) -> Option<AccountId> {
         }
         Action::SetAccountStatus(set) => Some(set.account),
         Action::ChangeSigners(order) => Some(order.account),
+        Action::ReserveName(it) => Some(it.open.account),
+        Action::ChangeCredit(it) => Some(it.account).filter(|it| it.is_user()),
         Action::ChangeProfile(change) => Some(change.account),
         Action::Enforce(it) => Some(it.order.account).filter(|it| it.class() == AccountClass::User),
         _ => None,

@@ -65,7 +65,7 @@ impl Chain {
         self.check_place(payment)?;
         self.check_asset(payment.asset)?;
         let business = match signed.terms.map(|it| &it.purpose) {
-            Some(Purpose::Hold { .. }) => Business::New,
+            Some(Purpose::Hold { .. } | Purpose::Escrow(_)) => Business::New,
             Some(Purpose::Void(_)) => Business::Release,
             _ => Business::Existing,
         };
@@ -78,8 +78,22 @@ impl Chain {
 
     /// Payer and payee, if their assets and statuses allow the payment.
     pub(super) fn parties(&mut self, payment: &Payment) -> Result<(Holder, Holder), Refused> {
-        let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
-        let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
+        self.parties_with(payment, None)
+    }
+
+    /// As [`Chain::parties`], but the sponsor's freeze of one account does not count.
+    pub(super) fn parties_with(
+        &mut self,
+        payment: &Payment,
+        unfrozen: Option<AccountId>,
+    ) -> Result<(Holder, Holder), Refused> {
+        let side = |id: AccountId| {
+            let holder = self.holder(id)?;
+            let is_spared = Some(id) == unfrozen && holder.status == AccountStatus::Frozen;
+            Some(if is_spared { Holder { status: AccountStatus::Open, ..holder } } else { holder })
+        };
+        let payer = side(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
+        let payee = side(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
         self.check_parties(payment, Some(&payer), Some(&payee))?;
         Ok((payer, payee))
     }
@@ -141,7 +155,15 @@ impl Chain {
     ) -> Result<(), Refused> {
         let is_joint = signed.terms.is_some_and(|it| it.joint_signature.is_some())
             && self.accounts.get(&signed.payment.debit).and_then(Account::keys).is_some();
-        let Some(owner) = payer.owner.filter(|_| !is_joint) else { return Ok(()) };
+        if is_joint { Ok(()) } else { self.check_single_owner(payer, signed) }
+    }
+
+    pub(super) fn check_single_owner(
+        &self,
+        payer: &Holder,
+        signed: SignedPayment<'_>,
+    ) -> Result<(), Refused> {
+        let Some(owner) = payer.owner else { return Ok(()) };
         let signature = signed.signature.ok_or(OutcomeCode::OwnerSignatureMissing)?;
         let hash = owner_message(&self.rules.cluster, signed.record, signed.terms);
         let good = owner.verifies(&hash, signature);

@@ -1,4 +1,4 @@
-//! Recalls of a merchant's money, grants for exchanges, and the settlement interval.
+//! Recalls of a merchant's money, grants for exchanges and transactions, and the settlement interval.
 //!
 //! No run has enough merchants or claims to reach the limits of recalls, so they are left out.
 
@@ -8,7 +8,6 @@ use tributary_chain::message::FundRequest;
 use tributary_chain::operation::FloatPolicy;
 use tributary_chain::set_rules::SetSettlement;
 use tributary_chain::{AccountStatus, Message};
-use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, TimeMs};
 
 use super::chain::{Chain, Refused};
@@ -30,8 +29,10 @@ pub(super) struct Floats {
     pub(super) is_urgent: bool,
     refills: BTreeSet<AccountId>,
     grants: BTreeMap<AccountId, Grant>,
-    /// The rest is the HF chain's.
-    marked: BTreeMap<ChainId, AccountId>,
+    /// The proxies that may have borrowed money.
+    borrowed: BTreeSet<AccountId>,
+    /// The rest is the HF chain's. Each marker is kept with whether it is the second one.
+    marked: BTreeMap<ChainId, (AccountId, bool)>,
     recalls: BTreeMap<AccountId, Recall>,
     has_told_old_orders: bool,
 }
@@ -40,12 +41,14 @@ pub(super) struct Floats {
 struct Grant {
     kept: u128,
     ceiling: Option<u128>,
+    on_credit: bool,
     until: Option<TimeMs>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Recall {
-    claims: Vec<(ChainId, Amount, TimeMs)>,
+    /// Each with its end, and whether it is on credit.
+    claims: Vec<(ChainId, Amount, TimeMs, bool)>,
     awaited: BTreeMap<ChainId, Awaited>,
     held_until: Option<TimeMs>,
 }
@@ -77,15 +80,20 @@ impl Chain {
         }
     }
 
-    /// Returns whether the answer waits for a recall.
-    pub(super) fn park_claim(&mut self, source: ChainId, request: &FundRequest) -> bool {
-        let (account, amount) = (request.account, request.amount);
-        let marker = self.floats.marked.remove(&source);
-        if self.version().has_recalls && amount.is_zero() {
-            self.floats.marked.insert(source, account);
+    /// Whether a claim is on credit; `None` for a marker or another request.
+    pub(super) fn follow_markers(&mut self, source: ChainId, request: &FundRequest) -> Option<bool> {
+        let marker = self.floats.marked.remove(&source).filter(|it| it.0 == request.account);
+        if self.version().has_recalls && request.amount.is_zero() {
+            self.floats.marked.insert(source, (request.account, marker.is_some()));
+            return None;
         }
-        if marker != Some(account)
-            || self.can_grant(source, account, amount)
+        marker.map(|(_, is_second)| is_second)
+    }
+
+    /// Returns whether the answer waits for a recall.
+    pub(super) fn park_claim(&mut self, source: ChainId, request: &FundRequest, on_credit: bool) -> bool {
+        let (account, amount) = (request.account, request.amount);
+        if self.can_grant(source, account, amount)
             || self.merchants[&account].status == AccountStatus::Frozen
             || self.is_blocked(account)
         {
@@ -97,7 +105,7 @@ impl Chain {
         let awaited = awaited.collect();
         let recall = self.floats.recalls.entry(account).or_default();
         recall.awaited = awaited;
-        recall.claims.push((source, amount, self.block.time.plus_ms(RECALL_MS)));
+        recall.claims.push((source, amount, self.block.time.plus_ms(RECALL_MS), on_credit));
         self.tell_float(account, None);
         true
     }
@@ -145,13 +153,13 @@ impl Chain {
     fn answer_claims(&mut self, account: AccountId, recall: &mut Recall) {
         recall.claims.retain(|it| self.plan.is_active(it.0));
         recall.awaited.retain(|chain, _| self.plan.is_active(*chain));
-        recall.claims.retain(|&(chain, amount, until)| {
+        recall.claims.retain(|&(chain, amount, until, on_credit)| {
             let is_paid = self.can_grant(chain, account, amount);
             if !is_paid && self.block.time < until {
                 return true;
             }
             self.block.seen.push(if is_paid { "recall: paid" } else { "recall: timed out" });
-            self.send_fund(chain, account, amount);
+            self.send_fund(chain, account, amount, on_credit);
             false
         });
         if recall.claims.is_empty() {
@@ -167,9 +175,9 @@ impl Chain {
             !matches!(*awaited, Awaited::StatementAfter(before) if before < epoch)
         });
         while recall.awaited.is_empty() && !recall.claims.is_empty() && self.is_all_home(account) {
-            let (chain, amount, _) = recall.claims.remove(0);
+            let (chain, amount, _, on_credit) = recall.claims.remove(0);
             self.block.seen.push("recall: refused");
-            self.send_fund(chain, account, amount);
+            self.send_fund(chain, account, amount, on_credit);
         }
     }
 
@@ -181,7 +189,7 @@ impl Chain {
     fn can_grant(&self, chain: ChainId, account: AccountId, amount: Amount) -> bool {
         let merchant = &self.merchants[&account];
         let room = PROXY_TOTAL_MAX - merchant.chains.get(&chain).map_or(0, |it| it.funds_sent);
-        amount.get() <= self.unblocked(account, merchant.credits - merchant.debits).min(room)
+        amount.get() <= self.surplus(account).min(room)
     }
 
     /// To all active chains, or `only` to one.
@@ -227,14 +235,31 @@ impl Chain {
 
     pub(super) fn is_grants_only(&self, id: AccountId) -> bool {
         self.is_recalled(id) && self.proxies[&id].float == GRANTS_ONLY
+            || self.floats.borrowed.contains(&id)
     }
 
     pub(super) fn kept_grant(&self, id: AccountId) -> u128 {
         self.floats.grants.get(&id).map_or(0, |it| it.kept)
     }
 
-    pub(crate) fn lacks_grant(&self, leg: &Payment) -> bool {
-        self.is_grants_only(leg.debit) && self.kept_grant(leg.debit) < leg.amount.get()
+    /// A grant on credit serves only a payment that asks for credit.
+    pub(crate) fn lacks_grant(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
+        let grant = self.floats.grants.get(&id).filter(|it| on_credit || !it.on_credit);
+        self.is_grants_only(id) && grant.map_or(0, |it| it.kept) < amount
+    }
+
+    /// Whether the last answer shows that this claim would fail.
+    pub(super) fn is_exhausted(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
+        let grant = self.floats.grants.get(&id).filter(|it| it.on_credit || !on_credit);
+        grant.and_then(|it| it.ceiling).is_some_and(|most| most < amount)
+    }
+
+    /// After a sweep.
+    pub(super) fn forget_borrowed(&mut self, id: AccountId) {
+        let proxy = &self.proxies[&id];
+        if !self.floats.grants.contains_key(&id) && proxy.totals.balance() <= proxy.float.target.get() {
+            self.floats.borrowed.remove(&id);
+        }
     }
 
     pub(super) fn hurry_if_recalled(&mut self, id: AccountId) {
@@ -254,12 +279,11 @@ impl Chain {
         }
     }
 
-    pub(crate) fn claim_for_exchange(&mut self, leg: &Payment) {
-        let (id, amount) = (leg.debit, leg.amount.get());
-        let ceiling = self.floats.grants.get(&id).and_then(|it| it.ceiling);
-        let may_claim = self.version().has_recalls && ceiling.is_none_or(|most| amount <= most);
-        if may_claim && self.proxies[&id].is_idle() && self.send_request(id, amount, true) {
-            self.floats.grants.insert(id, Grant::default());
+    pub(crate) fn claim(&mut self, id: AccountId, amount: u128, on_credit: bool) {
+        let may_claim = self.version().has_recalls && !self.is_exhausted(id, amount, on_credit);
+        let markers = 1 + usize::from(on_credit);
+        if may_claim && self.proxies[&id].is_idle() && self.send_request(id, amount, markers) {
+            self.floats.grants.insert(id, Grant { on_credit, ..Grant::default() });
         } else {
             self.ask_for_float(id);
         }
@@ -270,15 +294,18 @@ impl Chain {
         let open = self.floats.grants.get_mut(&id).filter(|it| it.until.is_none());
         let Some(grant) = open else { return granted };
         let (kept, ceiling) = if granted < asked { (0, Some(granted)) } else { (granted, None) };
-        *grant = Grant { kept, ceiling, until: Some(self.block.time.plus_ms(GRANT_KEPT_MS)) };
+        *grant = Grant { kept, ceiling, until: Some(self.block.time.plus_ms(GRANT_KEPT_MS)), ..*grant };
+        if grant.on_credit && kept > 0 && self.proxies[&id].float.target.is_zero() {
+            self.floats.borrowed.insert(id);
+        }
         self.floats.refills.insert(id);
         granted - kept
     }
 
-    pub(crate) fn spend_grant(&mut self, leg: &Payment) {
-        if let Some(grant) = self.floats.grants.get_mut(&leg.debit) {
-            grant.kept = grant.kept.saturating_sub(leg.amount.get());
-            self.hurry_if_recalled(leg.debit);
+    pub(crate) fn spend_grant(&mut self, id: AccountId, amount: u128) {
+        if let Some(grant) = self.floats.grants.get_mut(&id) {
+            grant.kept = grant.kept.saturating_sub(amount);
+            self.hurry_if_recalled(id);
         }
     }
 

@@ -51,9 +51,9 @@ impl Chain {
     pub(super) fn ask_for_funds(&mut self, id: AccountId) {
         let Some(proxy) = self.proxies.get(&id) else { return };
         let amount = proxy.missing_funds(self.version(), self.shape.keeps_floats);
-        let is_claim = !proxy.waiting.is_empty();
+        let markers = usize::from(self.version().has_recalls && !proxy.waiting.is_empty());
         let asking =
-            amount > 0 && proxy.request.is_none() && !self.send_request(id, amount, is_claim);
+            amount > 0 && proxy.request.is_none() && !self.send_request(id, amount, markers);
         self.proxies.entry(id).and_modify(|it| it.asking = asking);
     }
 
@@ -62,26 +62,26 @@ impl Chain {
     pub(crate) fn ask_for_float(&mut self, id: AccountId) {
         let Some(proxy) = self.proxies.get(&id) else { return };
         let amount = proxy.float.target.get().saturating_sub(proxy.totals.balance());
-        if amount > 0 && proxy.is_idle() && self.send_request(id, amount, false) {
+        if amount > 0 && proxy.is_idle() && self.send_request(id, amount, 0) {
             self.block.seen.push("exchange: a float is requested");
         }
     }
 
     pub(super) fn may_request_funds(&self) -> bool {
         let requests = self.proxies.values().filter(|proxy| proxy.request.is_some()).count();
-        let room = OUTBOX_MAX - UNANSWERED_MAX - usize::from(self.version().has_recalls);
+        let room = OUTBOX_MAX - UNANSWERED_MAX - 2 * usize::from(self.version().has_recalls);
         requests < self.version().fund_requests_max
             && self.channels.get(&self.rules.hf_chain).is_some_and(|it| it.kept.len() < room)
     }
 
-    /// Returns whether there was room for the request.
-    pub(super) fn send_request(&mut self, id: AccountId, amount: u128, is_claim: bool) -> bool {
-        let (is_allowed, has_recalls) = (self.may_request_funds(), self.version().has_recalls);
+    /// Returns whether there was room for the request. A claim has one marker, and two on credit.
+    pub(super) fn send_request(&mut self, id: AccountId, amount: u128, markers: usize) -> bool {
+        let is_allowed = self.may_request_funds();
         let channel = self.channels.get_mut(&self.rules.hf_chain).filter(|_| is_allowed);
         let Some((channel, proxy)) = channel.zip(self.proxies.get_mut(&id)) else { return false };
         proxy.request = Some(Request { amount, covered: proxy.waiting.len() });
         let (asset, amount) = (proxy.asset, Amount::new(amount));
-        if is_claim && has_recalls {
+        for _ in 0..markers {
             let marker = FundRequest { account: id, asset, amount: Amount::ZERO };
             channel.send(Message::FundRequest(marker));
         }

@@ -58,6 +58,9 @@ pub struct Version {
     /// An alias's answer is final also for a copy without the alias.
     pub(super) retires_aliased_ids: bool,
     pub(super) has_cancellations: bool,
+    /// The chain has transactions, reversals and credit lines, and a name can choose its slot.
+    pub(super) has_transactions: bool,
+    pub(super) has_escrows: bool,
     /// A payment can carry the fingerprint of a document.
     pub(super) has_documents: bool,
     pub(super) has_split_captures: bool,
@@ -104,7 +107,7 @@ impl Version {
             fund_requests_max: match number {
                 0..=4 => UNANSWERED_MAX,
                 5..=8 => UNANSWERED_MAX - STATEMENT_PLACES,
-                _ => (UNANSWERED_MAX - STATEMENT_PLACES) / 2,
+                _ => (UNANSWERED_MAX - STATEMENT_PLACES) / 3,
             },
             payment_max: if is_before_5 { u128::MAX } else { PAYMENT_MAX },
             has_terms: number >= 6,
@@ -114,6 +117,8 @@ impl Version {
             retires_ids: number >= 8,
             retires_aliased_ids: number >= 9,
             has_cancellations: number >= 9,
+            has_transactions: number >= 9,
+            has_escrows: number >= 9,
             has_documents: number >= 8,
             has_split_captures: number >= 8,
             has_returns: number >= 8,

@@ -141,6 +141,8 @@ impl Chain {
         let swept = idle && excess > 0 && self.owe(hf_chain, asset, excess);
         let proxy = self.proxies.get_mut(&id)?;
         proxy.totals.swept += if swept { excess } else { 0 };
-        Some(StatementRow { account: id, asset, counters: proxy.totals.counters() })
+        let counters = proxy.totals.counters();
+        self.forget_borrowed(id);
+        Some(StatementRow { account: id, asset, counters })
     }
 }

@@ -6,12 +6,13 @@ mod keys;
 mod pages;
 mod refunds;
 mod splits;
+mod transactions;
 
 use std::collections::BTreeMap;
 
 use tributary_chain::quote::SignedQuote;
 use tributary_chain::record::DocumentFingerprint;
-use tributary_chain::terms::{Purpose, Terms};
+use tributary_chain::terms::{Purpose, Terms, TransactionTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, Link, OutcomeCode, PaymentId, PaymentKind, PaymentRecord, Receipt, TimeMs,
@@ -65,6 +66,8 @@ pub struct Request {
     pub(crate) quotes: Option<Vec<SignedQuote>>,
     /// With the refunded payment, or both ends of the refunded exchange.
     pub(crate) refund: Option<(Option<Amount>, Vec<PaymentRecord>)>,
+    /// The originals of a reversal, with their stated sums.
+    reversed: Option<Vec<(PaymentRecord, Option<Amount>)>>,
     document: Option<DocumentFingerprint>,
     fee_max: Option<Amount>,
 }
@@ -89,6 +92,10 @@ impl Request {
                     }),
                 )
             }
+            Purpose::Transaction(it) => {
+                let bare = TransactionTerms { account: it.account, legs: it.legs.clone(), reversal: None };
+                (Some(Purpose::Transaction(Box::new(bare))), None)
+            }
             other => (Some(other.clone()), None),
         };
         let payment = Payment { id: PaymentId::new(TimeMs::new(0), [0; 10]), ..payment };
@@ -98,6 +105,9 @@ impl Request {
             purpose,
             quotes: terms.purpose.exchange().map(|it| it.quotes.clone()),
             refund,
+            reversed: terms.purpose.reversal().map(|reversal| {
+                reversal.originals.iter().map(|it| (it.record, it.refunded_before)).collect()
+            }),
             document: terms.document,
             fee_max: terms.fee_max,
         }
@@ -109,7 +119,8 @@ impl Chain {
     pub(super) fn expire_terms(&mut self) {
         let (time, cutoff) = (self.block.time, self.refund_cutoff());
         self.terms.keys.retain(|_, key| time < key.until);
-        self.terms.holds.retain(|_, hold| time < hold.until);
+        let ended: Vec<_> = self.terms.holds.extract_if(.., |_, hold| hold.until <= time).collect();
+        ended.into_iter().for_each(|((payer, _), _)| self.note_income(payer));
         self.terms.refunded.retain(|_, (refunded, _)| refunded.paid > cutoff);
         if self.terms.drop_pages(time, cutoff) {
             self.block.seen.push("sealed: page dropped");
@@ -131,28 +142,36 @@ impl Chain {
         Ok(())
     }
 
+    fn needs_later_rules(&self, terms: &Terms) -> bool {
+        let version = self.version();
+        !version.has_terms
+            || terms.key.is_some_and(|key| key.alias.is_some()) && !version.has_aliases
+            || terms.document.is_some() && !version.has_documents
+            || terms.joint_signature.is_some() && !version.has_signers
+            || (terms.fee_max.is_some() || terms.approval.is_some()) && !version.has_compliance
+            || terms.purpose.is_split_capture() && !version.has_split_captures
+            || terms.purpose.exchange().is_some() && !version.has_exchanges
+            || terms.cancellation.is_some() && !version.has_cancellations
+            || terms.purpose.transaction().is_some() && !version.has_transactions
+            || terms.purpose.escrow().is_some() && !version.has_escrows
+    }
+
     /// A known key answers first, then a known id.
     pub(super) fn run_with_terms(
         &mut self,
         signed: SignedPayment<'_>,
         terms: &Terms,
     ) -> Result<Receipt, Refused> {
-        let has_alias = terms.key.is_some_and(|key| key.alias.is_some());
-        if !self.version().has_terms
-            || has_alias && !self.version().has_aliases
-            || terms.document.is_some() && !self.version().has_documents
-            || terms.joint_signature.is_some() && !self.version().has_signers
-            || (terms.fee_max.is_some() || terms.approval.is_some())
-                && !self.version().has_compliance
-            || terms.purpose.is_split_capture() && !self.version().has_split_captures
-            || terms.purpose.exchange().is_some() && !self.version().has_exchanges
-            || terms.cancellation.is_some() && !self.version().has_cancellations
-        {
+        if self.needs_later_rules(terms) {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, request) = (signed.payment.id, Request::new(signed.payment, terms));
         let content = request.content(signed, terms);
-        let item = Item::of_payment(&between_ends(signed), &content);
+        let mut item = Item::of_payment(&between_ends(signed), &content);
+        if let Some(transaction) = terms.purpose.transaction() {
+            let mut parties = transaction.legs.iter().flat_map(|leg| [leg.payer, leg.payee]);
+            item.payee = parties.find(|it| it.is_user() && *it != transaction.account);
+        }
         if let Some(key) = terms.key {
             if self.shape.has_moves {
                 self.check_slot(item.account)?;
@@ -212,7 +231,7 @@ impl Chain {
         {
             return self.correct(signed, terms);
         }
-        if !matches!(purpose, Purpose::Plain | Purpose::Exchange(_)) {
+        if !matches!(purpose, Purpose::Plain | Purpose::Exchange(_) | Purpose::Transaction(_)) {
             self.check_purpose(signed, purpose)?;
             let ends_open_hold = purpose
                 .named_hold()
@@ -225,10 +244,12 @@ impl Chain {
         match purpose {
             Purpose::Plain => self.pay(signed),
             Purpose::Refund(refund) => self.refund(signed, refund),
-            Purpose::Hold { duration_ms } => self.hold(signed, *duration_ms),
+            Purpose::Hold { duration_ms } => self.hold(signed, *duration_ms, None),
+            Purpose::Escrow(it) => self.hold(signed, it.duration_ms, Some(&it.escrow)),
+            Purpose::Transaction(terms) => self.transact(signed, terms),
             Purpose::Capture(hold) => self.capture(signed, *hold, &[]),
             Purpose::SplitCapture(it) => self.capture(signed, it.hold, &it.legs),
-            Purpose::Void(hold) => self.void(&signed.payment, *hold),
+            Purpose::Void(hold) => self.void(signed, *hold),
             Purpose::Split(legs) => self.split(signed, legs),
             Purpose::Exchange(exchange) => self.exchange(signed, exchange),
         }
@@ -254,8 +275,8 @@ impl Chain {
             _ if payment.kind != kind => return Err(OutcomeCode::KindMismatch.into()),
             shape => shape?,
         }
-        let ends_hold = purpose.named_hold().is_some();
-        self.check_order(signed, if ends_hold { payment.credit } else { payment.debit })
+        let ending = purpose.named_hold().map(|id| self.party_to_end_hold(signed, id));
+        self.check_order(signed, ending.unwrap_or(payment.debit))
     }
 
     /// Records the final outcome of a pending payment under its id and its key. A refund that

@@ -10,6 +10,7 @@ mod embargoes;
 mod exchanges;
 mod orders;
 mod rules;
+mod transactions;
 
 use std::collections::BTreeMap;
 

@@ -55,7 +55,7 @@ impl Chain {
             self.block.late.push((PaymentRecord::from(leg), begun));
         }
         peer.into_iter().for_each(|peer| self.ask_for_credit(peer, &legs));
-        legs.iter().for_each(|leg| self.spend_grant(leg));
+        legs.iter().for_each(|leg| self.spend_grant(leg.debit, leg.amount.get()));
         used.into_iter().for_each(|key| self.keep_key(key, OutcomeCode::Committed));
         sum.into_iter().for_each(|sum| self.keep_sum(sum));
         match peer {
@@ -132,7 +132,7 @@ impl Chain {
             let mut is_full = peer.is_some_and(|peer| !self.may_owe(peer, leg.asset, amount));
             if let Some(proxy) = self.proxies.get(&leg.debit) {
                 is_full |= payer.room < PROXY_ROOM_MIN;
-                if proxy.totals.balance() < amount || self.lacks_grant(leg) {
+                if proxy.totals.balance() < amount || self.lacks_grant(leg.debit, amount, false) {
                     short.push((leg, "exchange: refused, float too low"));
                 } else if !proxy.waiting.is_empty() {
                     short.push((leg, "exchange: refused, refunds wait for the float"));
@@ -150,7 +150,7 @@ impl Chain {
                 return Err(AmountOverflow.into());
             }
         }
-        short.iter().for_each(|(leg, _)| self.claim_for_exchange(leg));
+        short.iter().for_each(|(leg, _)| self.claim(leg.debit, leg.amount.get(), false));
         if let Some((_, line)) = short.first() {
             return self.tally(Err((FloatTooLow, line)));
         }

@@ -121,6 +121,8 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
         32 => Told::Order(Note::GivenUp(Decode::decode(reader)?)),
         31 => Told::Order(Note::Consortium(known(reader)?)),
         33 => Told::Order(Note::Paused(<(u64, Vec<(AssetId, Party)>)>::decode(reader)?.1)),
+        34 => Told::CreditLines,
+        37 => Told::Escrows,
         64 => Told::Order(Note::Epochs(Decode::decode(reader)?)),
         // The signers, 23, and the profiles, 28, travel with their accounts in the model.
         6 | 9 | 20 | 23 | 28 => Told::Other,

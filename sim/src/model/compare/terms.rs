@@ -1,10 +1,13 @@
-//! Compares the rules, keys, holds and refunded sums of a ledger with the model.
+//! Compares the rules, keys, holds, refunded sums and credit lines of a ledger with the model.
+
+use std::collections::BTreeMap;
 
 use tributary_ledger::{AccountHolds, Hold, KeyScope, Ledger, RefundedPayment, RulesView};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, Amount};
 
 use crate::model::chain::Chain;
+use crate::model::credit::Line;
 use crate::model::difference::{Difference, expect};
 use crate::model::terms::Refunded;
 
@@ -48,7 +51,26 @@ impl Chain {
             let found = ledger.refunded(payer, id);
             expect(here, format_args!("refunds of {id}"), &is_shown.then_some(expected), &found)?;
         }
+        self.compare_credit(ledger)?;
         self.compare_holds(ledger)
+    }
+
+    fn compare_credit(&self, ledger: &Ledger) -> Result<(), Difference> {
+        let mut found = BTreeMap::new();
+        for row in ledger.credit_lines() {
+            let write_offs = row.write_offs.iter().map(|it| (it.time, it.written_off_before.get()));
+            let line = Line {
+                lender: row.lender,
+                limit: row.limit.get(),
+                debt: row.debt.get(),
+                written_off: row.written_off.get(),
+                due: row.due,
+                booked_at: row.booked_at,
+                write_offs: write_offs.collect(),
+            };
+            found.insert(row.account, line);
+        }
+        expect((self.id, self.block.height), "the credit lines", &self.credit_lines, &found)
     }
 
     fn has_moved_away(&self, account: AccountId) -> bool {
@@ -63,6 +85,8 @@ impl Chain {
             let (remaining, until) = (Amount::new(hold.rest), hold.until);
             let expected = Hold { id, payer, merchant, asset, amount, remaining, until };
             expect(here, format_args!("hold {id}"), &Some(expected), &ledger.hold(payer, id))?;
+            let escrow = ledger.escrow(payer, id).map(|(_, escrow)| escrow);
+            expect(here, format_args!("the escrow of {id}"), &hold.escrow, &escrow)?;
             all.push(expected);
         }
         for (&id, account) in self.accounts.iter().filter(|it| it.0.class() == AccountClass::User) {

@@ -13,6 +13,7 @@ use super::former_owners::FormerOwner;
 use crate::features::compliance::model::Executed;
 use crate::model::chain::Chain;
 use crate::model::choices::Told;
+use crate::model::credit::Line;
 use crate::model::difference::{Difference, expect};
 use crate::model::holder::Account;
 use crate::model::terms::{Hold, Key, Refunded};
@@ -23,6 +24,7 @@ pub struct Parcel {
     slots: SlotRange,
     accounts: Vec<(AccountId, Row)>,
     holds: Vec<Hold>,
+    lines: Vec<(AccountId, Line)>,
     orders: BTreeMap<AccountId, Vec<Executed>>,
     keys: Vec<Key>,
     sums: Vec<Refunded>,
@@ -66,6 +68,7 @@ impl Chain {
             slots,
             accounts: self.give_accounts(slots)?,
             holds: self.give_holds(slots),
+            lines: self.credit_lines.extract_if(.., |id, _| slots.has_user(*id)).collect(),
             orders: self.give_orders(slots),
             keys: self.give_keys(slots),
             sums: self.give_sums(slots),
@@ -109,11 +112,15 @@ impl Chain {
             Told::Keys(rows) => Some(Note::Keys(slots, self.keys_to_send(rows, keys)?)),
             Told::Refunded(rows) => Some(Note::Refunded(self.sums_to_send(rows, sums)?)),
             Told::Accounts => parcel.as_mut().map(|it| Note::Accounts(it.accounts.split_off(0))),
-            Told::Holds => parcel.as_mut().map(|it| Note::Holds(it.holds.split_off(0))),
+            Told::Holds | Told::Escrows => parcel.as_mut().map(|it| {
+                let is_sent = |hold: &mut Hold| hold.escrow.is_some() == matches!(told, Told::Escrows);
+                Note::Holds(it.holds.extract_if(.., is_sent).collect())
+            }),
+            Told::CreditLines => parcel.as_mut().map(|it| Note::CreditLines(it.lines.split_off(0))),
             Told::Orders => parcel.as_mut().map(|it| Note::Orders(std::mem::take(&mut it.orders))),
             Told::HandOver => {
                 let sent = parcel.take().filter(|it| {
-                    it.accounts.is_empty() && it.holds.is_empty() && it.orders.is_empty()
+                    it.accounts.is_empty() && it.holds.is_empty() && it.orders.is_empty() && it.lines.is_empty()
                 });
                 sent.map(|it| Note::HandOver(Box::new(it)))
             }

@@ -1,7 +1,7 @@
 //! Placement rules, and the two steps that open an account under one.
 
 use tributary_chain::operation::OpenAccount;
-use tributary_chain::placement::{PlaceAccount, Placement, PlacementEntry, in_slot};
+use tributary_chain::placement::{PlaceAccount, Placement, PlacementEntry, ReserveName, in_slot};
 use tributary_types::{AccountId, AccountName, OutcomeCode};
 
 use super::Note;
@@ -56,17 +56,13 @@ impl Chain {
         open: &OpenAccount,
         step: Option<&PlaceAccount>,
     ) -> Result<(), Refused> {
-        let placed_at = |id: AccountId| Refused { code: OutcomeCode::WrongChain, detail: id.get() };
-        self.check_asset(open.asset)?;
-        match (self.pointers.get(&open.account), self.accounts.get(&open.account)) {
-            (Some((asset, placed)), _) if *asset == open.asset => return Err(placed_at(*placed)),
-            (_, Some(it)) if (it.asset, it.owner) == (open.asset, open.owner) => return Ok(()),
-            (None, None) => open.owner.iter().try_for_each(check_key)?,
-            _ => return Err(OutcomeCode::AccountExists.into()),
+        if !self.is_new_account(open)? {
+            return Ok(());
         }
         if step.is_some_and(|step| step.is_reserved) {
             let allows = |it: &Placement| it.slot_for(open.account) == open.account.slot();
-            if !self.shape.placement.iter().any(|it| it.rule.concerns(open) && allows(&it.rule)) {
+            let is_free = self.version().has_transactions && self.other_id(open, None).is_none();
+            if !is_free && !self.shape.placement.iter().any(|it| it.rule.concerns(open) && allows(&it.rule)) {
                 return Err(OutcomeCode::WrongChain.into());
             }
         } else if let Some(placed) = self.other_id(open, step.and_then(|step| step.purpose)) {
@@ -75,6 +71,33 @@ impl Chain {
         }
         self.accounts.insert(open.account, Account::open(open.asset, open.owner));
         Ok(())
+    }
+
+    /// The first step for a name that chooses its slot.
+    pub(in crate::model) fn reserve_name(&mut self, ReserveName { open, slot }: &ReserveName) -> Result<(), Refused> {
+        if !self.is_new_account(open)? {
+            return Ok(());
+        }
+        let account = in_slot(open.account, *slot);
+        if self.other_id(&OpenAccount { account, ..*open }, None).is_some() {
+            return Err(OutcomeCode::RegistryConflict.into());
+        }
+        if account == open.account {
+            return self.open_account(open, None);
+        }
+        self.pointers.insert(open.account, (open.asset, account));
+        Err(placed_at(account))
+    }
+
+    /// False if this very account exists.
+    fn is_new_account(&self, open: &OpenAccount) -> Result<bool, Refused> {
+        self.check_asset(open.asset)?;
+        match (self.pointers.get(&open.account), self.accounts.get(&open.account)) {
+            (Some((asset, placed)), _) if *asset == open.asset => Err(placed_at(*placed)),
+            (_, Some(it)) if (it.asset, it.owner) == (open.asset, open.owner) => Ok(false),
+            (None, None) => open.owner.iter().try_for_each(check_key).map(|()| true),
+            _ => Err(OutcomeCode::AccountExists.into()),
+        }
     }
 
     /// The id that the rules want, if it is another one. A rule for the user comes first, then one
@@ -92,4 +115,8 @@ impl Chain {
         let placed = in_slot(open.account, chosen.rule.slot_for(open.account)?);
         (placed != open.account).then_some(placed)
     }
+}
+
+fn placed_at(id: AccountId) -> Refused {
+    Refused { code: OutcomeCode::WrongChain, detail: id.get() }
 }

@@ -1,6 +1,6 @@
 //! Callers' keys: the first outcome answers every later payment with the key. Used quotes are kept among them.
 
-use tributary_chain::terms::{CallerKey, Terms};
+use tributary_chain::terms::{CallerKey, Funding, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, PaymentKind,
@@ -163,14 +163,7 @@ impl Chain {
         cause: u16,
     ) -> Result<Receipt, Refused> {
         let (payment, by) = (signed.payment, signed.batch.institution);
-        check_shape(&payment, self.is_hf())?;
-        self.check_place(&payment)?;
-        let payer = between_ends(signed).debit;
-        let account = match terms.purpose.named_hold() {
-            Some(_) if payment.kind == PaymentKind::Payment => payment.credit,
-            None if payer == payment.debit || payment.debit.class() == AccountClass::Hf => payer,
-            _ => return Err(OutcomeCode::KindMismatch.into()),
-        };
+        let account = self.party_to_cancel(signed, terms)?;
         if by != account.institution() {
             self.check_sender(by, account, Business::Existing)?;
         }
@@ -180,6 +173,24 @@ impl Chain {
             self.keep_key(self.new_key(signed, CallerKey { hash, ..key }, request), code);
         }
         Ok(Refused { code, detail: cause.into() }.receipt())
+    }
+
+    /// Checks the chain, and returns the account for which the sender must act.
+    fn party_to_cancel(&self, signed: SignedPayment<'_>, terms: &Terms) -> Result<AccountId, Refused> {
+        if let Some(it) = terms.purpose.transaction() {
+            self.check_chain_of(it.account)?;
+            let unheld = it.legs.iter().find(|leg| !matches!(leg.funding, Funding::Hold(_)));
+            let first_payee = it.legs.first().map_or(it.account, |leg| leg.payee);
+            return Ok(unheld.map_or(first_payee, |leg| leg.payer));
+        }
+        let (payment, payer) = (signed.payment, between_ends(signed).debit);
+        check_shape(&payment, self.is_hf())?;
+        self.check_place(&payment)?;
+        match terms.purpose.named_hold() {
+            Some(id) if payment.kind == PaymentKind::Payment => Ok(self.party_to_end_hold(signed, id)),
+            None if payer == payment.debit || payment.debit.class() == AccountClass::Hf => Ok(payer),
+            _ => Err(OutcomeCode::KindMismatch.into()),
+        }
     }
 
     /// The entry that a payment's key gets if it commits. It outlasts every id.

@@ -29,9 +29,13 @@ pub(super) fn name_of_sum(paid: &Payment) -> (AccountId, PaymentId) {
     if paid.kind != PaymentKind::Transfer {
         return (paid.debit, paid.id);
     }
+    (account_beside(paid.credit, paid), paid.id)
+}
+
+/// An id with the slot and the institution of `user`.
+pub(super) fn account_beside(user: AccountId, paid: &Payment) -> AccountId {
     let serial = Domain::Terms.hash_value(&(paid.debit, paid.credit)).short() % (1 << 80);
-    let account = AccountId::from_u128((paid.credit.get() >> 80 << 80) + serial);
-    (account.expect("only users return transfers"), paid.id)
+    AccountId::from_u128((user.get() >> 80 << 80) + serial).expect("a user can have any serial")
 }
 
 /// The last leg, as if the customer of the first leg had paid it. `None` unless they are the committed ends of one
@@ -55,7 +59,7 @@ pub(super) fn received_by_exchange(ends: &ProvedExchange) -> Option<Payment> {
 }
 
 /// Whether the tree of `proof` has this outcome.
-fn is_in_tree(
+pub(super) fn is_in_tree(
     record: &PaymentRecord,
     receipt: &Receipt,
     path: &MerklePath,
@@ -68,7 +72,7 @@ fn is_in_tree(
 }
 
 /// When the refund period of a payment begins.
-const fn time_paid(paid: &Payment, proof: &ProvedPayment) -> TimeMs {
+pub(super) const fn time_paid(paid: &Payment, proof: &ProvedPayment) -> TimeMs {
     match paid.kind {
         PaymentKind::Transfer => paid.id.time(),
         _ => proof.header.time,
@@ -101,7 +105,9 @@ impl Chain {
         let is_leg = matches!(proof.receipt.link(), Some(Link::ExchangeOf(_)));
         self.block.seen.extend(is_leg.then_some("exchange: refused, plain refund of a leg"));
         let is_seized = matches!(proof.receipt.link(), Some(Link::SeizedBy(_)));
-        let is_paid = proof.receipt.code == OutcomeCode::Committed && !is_seized && !is_leg;
+        let is_final = self.version().has_transactions
+            && matches!(proof.receipt.link(), Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)));
+        let is_paid = proof.receipt.code == OutcomeCode::Committed && !is_seized && !is_leg && !is_final;
         let payment = proof.record.parse().ok().filter(|_| is_paid);
         let sum = self.sum_after(&signed.payment, payment, proof, terms.refunded_before)?;
         let receipt = self.pay(signed)?;
@@ -136,18 +142,19 @@ impl Chain {
     ) -> Result<Refunded, Refused> {
         let payment =
             payment.filter(|it| is_opposite(it, refund)).ok_or(OutcomeCode::NotRefundable)?;
-        self.add_to_sum(refund, &payment, time_paid(&payment, proof), refunded_before)
+        let (home, _) = name_of_sum(&payment);
+        self.add_to_sum(refund, (home, &payment), time_paid(&payment, proof), refunded_before)
     }
 
-    /// The refund period of `payment` has begun at `paid`.
+    /// The refund period of `payment` has begun at `paid`. Its sum is kept under `payer`.
     pub(super) fn add_to_sum(
         &mut self,
         refund: &Payment,
-        payment: &Payment,
+        (payer, payment): (AccountId, &Payment),
         paid: TimeMs,
         refunded_before: Option<Amount>,
     ) -> Result<Refunded, Refused> {
-        let ((payer, id), merchant) = (name_of_sum(payment), payment.credit);
+        let (id, merchant) = (payment.id, payment.credit);
         if paid <= self.refund_cutoff_of(|slots| slots.has_user(payer)) {
             return Err(OutcomeCode::RefundPeriodOver.into());
         }

@@ -17,7 +17,7 @@ impl Chain {
     ) -> Result<Receipt, Refused> {
         let legs = self.checked_legs(signed.payment, further)?;
         let (payer, _) = self.parties(&legs[0])?;
-        self.check_payees(&legs)?;
+        self.check_payees(&legs, false)?;
         self.check_owner(&payer, signed)?;
         check_available(&payer, legs.iter().map(|leg| leg.amount.get()).sum())?;
         let passed = self.check_policies(signed, &legs)?;
@@ -53,9 +53,9 @@ impl Chain {
         Ok(legs)
     }
 
-    pub(super) fn check_payees(&mut self, legs: &[Payment]) -> Result<(), Refused> {
+    pub(super) fn check_payees(&mut self, legs: &[Payment], passes_freeze: bool) -> Result<(), Refused> {
         for leg in legs {
-            if self.parties(leg)?.1.room < leg.amount.get() {
+            if self.parties_with(leg, passes_freeze.then_some(leg.debit))?.1.room < leg.amount.get() {
                 return Err(OutcomeCode::AmountOverflow.into());
             }
         }

@@ -38,6 +38,7 @@ impl Chain {
         let charges = &mut self.compliance.charges;
         let Some(place) = charges.iter().position(|it| it.id == first.id) else { return };
         let Charge { id, counted, fees } = charges.remove(place);
+        fees.iter().for_each(|fee| self.note_income(fee.debit));
         if is_paid {
             return fees.iter().for_each(|fee| self.pay_reserved_fee(fee, id));
         }

@@ -25,10 +25,10 @@ const SIGNATURES_MAX: usize = 32;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Passed {
     /// The customers under a rule that reads their counters.
-    counted: Vec<AccountId>,
+    pub(super) counted: Vec<AccountId>,
     pub(super) paid: Option<(AccountId, u128)>,
     received: Option<(AccountId, u128)>,
-    pub(super) fees: Vec<(Payment, PaymentId)>,
+    pub(crate) fees: Vec<(Payment, PaymentId)>,
 }
 
 /// What the payer's rules say of a payment.
@@ -41,6 +41,14 @@ pub(super) struct Ruling {
 }
 
 impl Ruling {
+    /// Adds what follows for the payer of `legs`, in the request with this id.
+    pub(super) fn add_to(self, mut passed: Passed, id: PaymentId, legs: &[Payment]) -> Passed {
+        passed.paid = Some((legs[0].debit, sum_of(legs) + self.own_fee));
+        passed.fees = self.fees.into_iter().map(|fee| (fee, id)).collect();
+        passed.counted.extend(self.reads_totals.then_some(legs[0].debit));
+        passed
+    }
+
     pub(super) fn refusal(&self) -> Option<&Bound> {
         self.applying.iter().find(|it| it.rule.then == Consequence::Refuse)
     }
@@ -131,14 +139,10 @@ impl Chain {
         signed: SignedPayment<'_>,
         legs: &[Payment],
         ruling: Ruling,
-        mut passed: Passed,
+        passed: Passed,
     ) -> Result<Passed, Refused> {
-        let Payment { id, debit, .. } = legs[0];
         self.check_fees(signed, legs, &ruling.fees)?;
-        passed.paid = Some((debit, sum_of(legs) + ruling.own_fee));
-        passed.fees = ruling.fees.into_iter().map(|fee| (fee, id)).collect();
-        passed.counted.extend(ruling.reads_totals.then_some(debit));
-        Ok(passed)
+        Ok(ruling.add_to(passed, legs[0].id, legs))
     }
 
     pub(crate) fn check_waiting(&mut self, refund: &Payment) -> Result<Passed, Refused> {
@@ -153,12 +157,17 @@ impl Chain {
         payment: &Payment,
         line: &'static str,
     ) -> Result<Passed, Refused> {
-        let (id, amount) = (payment.credit, payment.amount.get());
+        self.check_income(&[*payment], line)
+    }
+
+    /// As [`Chain::check_payee`], for several legs to one payee.
+    pub(super) fn check_income(&mut self, legs: &[Payment], line: &'static str) -> Result<Passed, Refused> {
+        let (id, amount) = (legs[0].credit, sum_of(legs));
         let is_here = id.class() == AccountClass::User && self.elsewhere(id).is_none();
         let Some(account) = self.accounts.get(&id).filter(|_| is_here) else {
             return Ok(Passed::default());
         };
-        let rules = self.compliance.in_force.rules_of(id, payment.asset, Tested::Payee);
+        let rules = self.compliance.in_force.rules_of(id, legs[0].asset, Tested::Payee);
         let counters = account.counters.unwrap_or_default().at(self.block.time);
         let may_return = self.in_transit.values().flatten().filter(|it| it.debit == id);
         let may_return: u128 = may_return.map(|it| it.amount.get()).sum();
@@ -170,7 +179,7 @@ impl Chain {
             month: counters.received_this_month + amount,
             balance: account.credits - account.debits + may_return + amount,
         };
-        if let Some(rule) = rules.iter().find(|it| applies(&it.rule.when, &[*payment], &after)) {
+        if let Some(rule) = rules.iter().find(|it| applies(&it.rule.when, legs, &after)) {
             self.block.seen.push(line);
             return Err(refused_by(rule, CreditAccountFrozen));
         }
@@ -205,7 +214,7 @@ impl Chain {
             tags: account.profile.tags.clone(),
             today: counters.paid_today + amount,
             month: counters.paid_this_month + amount,
-            balance: account.credits - account.debits - self.held(id) - amount,
+            balance: self.own_money(id).saturating_sub(amount),
         }
     }
 
@@ -255,20 +264,24 @@ impl Chain {
         fees: &[Payment],
     ) -> Result<(), Refused> {
         let Some(payer) = fees.first().and_then(|it| self.holder(it.debit)) else { return Ok(()) };
-        let (detail, all) = (sum_of(fees), [legs, fees].concat());
-        let line = match signed.terms.and_then(|it| it.fee_max) {
-            Some(most) => (detail > most.get()).then_some("policies: fee above the maximum"),
-            None => payer.owner.map(|_| "policies: fee without the owner's consent"),
-        };
-        if let Some(line) = line {
-            self.block.seen.push(line);
-            return Err(Refused { code: FeeAboveMaximum, detail });
-        }
+        self.check_fee_max(signed, fees[0].debit, sum_of(fees))?;
+        let all = [legs, fees].concat();
         check_available(&payer, sum_of(&all))?;
         if fees.iter().any(|it| self.ids.contains(it.id)) {
             return Err(IdReused.into());
         }
         self.check_headroom(&all, "clearing: no headroom, with fees")
+    }
+
+    /// `detail` is the sum of the request's fees.
+    pub(super) fn check_fee_max(&mut self, signed: SignedPayment<'_>, payer: AccountId, detail: u128) -> Result<(), Refused> {
+        let owner = self.accounts.get(&payer).and_then(|it| it.owner);
+        let line = match signed.terms.and_then(|it| it.fee_max) {
+            Some(most) => (detail > most.get()).then_some("policies: fee above the maximum"),
+            None => owner.map(|_| "policies: fee without the owner's consent"),
+        };
+        self.block.seen.extend(line);
+        if line.is_some() { Err(Refused { code: FeeAboveMaximum, detail }) } else { Ok(()) }
     }
 
     pub(super) fn check_approvals(
@@ -292,7 +305,7 @@ impl Chain {
     }
 
     /// A wrong signature does not spoil the others.
-    fn approvers(&self, signed: SignedPayment<'_>) -> Option<BTreeSet<PublicKey>> {
+    pub(crate) fn approvers(&self, signed: SignedPayment<'_>) -> Option<BTreeSet<PublicKey>> {
         let (terms, approval) = (signed.terms?, signed.terms?.approval.as_deref()?);
         let expires = approval.expires;
         if self.block.time >= expires
@@ -338,7 +351,7 @@ fn line_of_refusal(Bound { rule, .. }: &Bound) -> &'static str {
 
 fn line_of_purpose(signed: SignedPayment<'_>) -> &'static str {
     match signed.terms.map(|it| &it.purpose) {
-        Some(Purpose::Hold { .. }) => "policies: hold refused",
+        Some(Purpose::Hold { .. } | Purpose::Escrow(_)) => "policies: hold refused",
         Some(Purpose::Split(_)) => "policies: split refused",
         _ => "policies: payment refused",
     }

@@ -200,7 +200,11 @@ impl Chain {
         account: AccountId,
         (from, to): (AccountStatus, AccountStatus),
     ) -> Result<(), Refused> {
-        if from != to && to == AccountStatus::Closed && self.blocks(account).next().is_some() {
+        let closes = from != to && to == AccountStatus::Closed;
+        if closes && self.debt(account) > 0 {
+            return self.tally(Err((AccountNotEmpty, "credit: a debtor stays open")));
+        }
+        if closes && self.blocks(account).next().is_some() {
             return self.tally(Err((AccountNotEmpty, "orders: a blocked account stays open")));
         }
         Ok(())

@@ -19,6 +19,9 @@ const QUOTE_MS_MAX: u64 = 3_600_000;
 /// and the last payee, if the record has the customer that decides the chain.
 pub(crate) fn between_ends(signed: SignedPayment<'_>) -> Payment {
     let own = signed.payment;
+    if let Some(transaction) = signed.terms.and_then(|it| it.purpose.transaction()) {
+        return Payment { debit: transaction.account, credit: transaction.account, ..own };
+    }
     let first = signed.terms.and_then(|it| it.purpose.exchange()?.quotes.first());
     match first.map(|it| (it.quote.payer, it.quote.payee)) {
         Some((payer, payee)) if payer.is_user() && payer == own.debit => {
