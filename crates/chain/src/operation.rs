@@ -209,7 +209,7 @@ impl Action {
         let (first_rules, target, effect) = match self {
             Self::OpenAccount(open) => (1, User(open.account), OpensUser(open)),
             Self::PlaceAccount(place) => (7, User(place.open.account), OpensUser(&place.open)),
-            Self::ReserveName(reserve) => (9, User(reserve.open.account), Other),
+            Self::ReserveName(reserve) => (9, User(reserve.open.account), OpensUser(&reserve.open)),
             Self::ChangeCredit(it) if it.account.is_user() => (9, User(it.account), Other),
             Self::ChangeCredit(it) => (9, Merchant(it.account), Other),
             Self::SetAccountStatus(set) => (1, User(set.account), Other),

@@ -171,7 +171,12 @@ impl UserChain {
     }
 
     /// Asks for the money of a leg that the proxy could not pay.
-    pub(crate) fn claim(&mut self, core: &mut Core, (number, amount): (u32, Amount), on_credit: bool) {
+    pub(crate) fn claim(
+        &mut self,
+        core: &mut Core,
+        (number, amount): (u32, Amount),
+        on_credit: bool,
+    ) {
         let (floats, proxy) = (core.floats.get(), self.proxies.row(number));
         let (account, found) = (proxy.id, floats.find(proxy.id));
         let may_claim = core.rules.version.has_recalls
@@ -180,7 +185,13 @@ impl UserChain {
             && (!on_credit || floats.borrowed.len() < EXCHANGE_GRANTS_MAX);
         if may_claim && proxy.is_idle() && self.can_request_funds(core) {
             self.send_request(core, number, amount, 1 + usize::from(on_credit));
-            let grant = ExchangeGrant { account, kept: Amount::ZERO, ceiling: None, until: None, on_credit };
+            let grant = ExchangeGrant {
+                account,
+                kept: Amount::ZERO,
+                ceiling: None,
+                until: None,
+                on_credit,
+            };
             match found {
                 Ok(place) => core.floats.change().grants[place] = grant,
                 Err(place) => core.floats.change().grants.insert(place, grant),

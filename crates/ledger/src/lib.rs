@@ -10,7 +10,8 @@
 //! | --- | --- |
 //! | [`execute`] | the way of a block, and the checks that all payments and operations pass |
 //! | [`user`], [`hf`] | what each kind of chain does |
-//! | [`terms`] | keys, holds, refunds of payments, and splits |
+//! | [`terms`] | keys, holds, refunds of payments, splits, transactions and reversals |
+//! | [`credit`] | credit lines, and the collection of debts |
 //! | [`sealed`] | how keys and refunded sums leave memory |
 //! | [`resharding`] | how chains join and slots move |
 //! | [`features`] | the optional features: the charter (exported as [`governance`]), [`clearing`], [`compliance`], exchanges and records |
@@ -24,6 +25,7 @@ pub mod ledger;
 mod notices;
 pub mod thaw;
 
+mod credit;
 mod execute;
 mod floats;
 mod hf;
@@ -61,6 +63,7 @@ pub use balance::Balance;
 pub use books::{BooksError, BooksReport, BooksSummary, check_books};
 pub use collections::index_key::IndexKey;
 pub use collections::queue::QueueCommitment;
+pub use credit::{CreditLine, PastWriteOff};
 pub use engine::{BftState, EngineState};
 pub use epochs::EpochsView;
 pub use execute::prepared::PreparedBody;
@@ -81,6 +84,7 @@ pub use registry::Registry;
 pub use restore::RestoreError;
 pub use terms::{
     AccountHolds, Hold, KeptKey, KeyScope, RefundedPayment, refund_account, refund_time,
+    reversal_account, reversible,
 };
 pub use validate::Violation;
 pub use validators::{Validators, ValidatorsView};

@@ -51,6 +51,15 @@ pub const EXCHANGE_GRANTS_MAX: usize = 4_096;
 /// Most proxies of one chain that wait to request their floats again.
 pub const REFILLS_MAX: usize = 4_096;
 
+/// Most debts that one block tries to collect.
+pub const REPAYMENTS_PER_BLOCK_MAX: usize = 1_024;
+/// The pause between attempts to collect from an account whose slot is still arriving.
+pub const REPAYMENT_PAUSE_MS: u64 = 1_000;
+/// The same for an account with money that could not be taken, as under a regulator's order.
+pub const REPAYMENT_RETRY_MS: u64 = 60_000;
+/// Most write-offs whose times a credit line keeps.
+pub const WRITE_OFFS_KEPT_MAX: usize = 32;
+
 /// Largest amount of one payment. Issuing money is free for the issuer. Without this limit, one
 /// payment could fill the totals of another institution's account for ever.
 pub const PAYMENT_AMOUNT_MAX: u128 = 1 << 80;

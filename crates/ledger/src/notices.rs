@@ -21,7 +21,7 @@ use crate::resharding::former_owners::{FormerOwner, IdQuestion};
 use crate::shape::{AddedChain, Group, IdUse, Obstacle};
 use crate::signers::AccountSigners;
 use crate::state::account::Account;
-use crate::terms::{Hold, KeptKey, RefundedPayment};
+use crate::terms::{Hold, KeptKey, MovingEscrow, RefundedPayment};
 
 #[derive(Debug, Clone)]
 pub(crate) enum ShapeMessage {
@@ -65,6 +65,8 @@ pub(crate) enum ShapeMessage {
 
     // From giver to receiver, in this order. Accounts ascend.
     Accounts(Vec<Account>),
+    /// Holds with their keys. `Holds` has only the others.
+    Escrows(Vec<MovingEscrow>),
     Holds(Vec<Hold>),
     Refunded(Vec<RefundedPayment>),
     Keys(Vec<KeptKey>),
@@ -125,6 +127,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     32 => GivenUp((Vec<ChainId>, u64)),
     33 => Paused((ShortId, Vec<(AssetId, Option<InstitutionId>)>)),
     34 => CreditLines(Vec<CreditLine>),
+    37 => Escrows(Vec<MovingEscrow>),
     64 => Epochs(Vec<Epoch>),
 });
 
@@ -133,7 +136,7 @@ canonical_enum!(ShapeMessage, "shape message", {
 pub(crate) const fn first_rules(tag: u8) -> Option<u64> {
     match tag {
         1..=30 | 64 => Some(7),
-        31..=34 => Some(9),
+        31..=34 | 37 => Some(9),
         _ => None,
     }
 }

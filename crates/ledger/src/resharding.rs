@@ -40,7 +40,9 @@ pub(crate) use self::copy::Giving;
 pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
 pub(crate) use self::lost::LostChains;
 pub(crate) use self::ownership::Item;
-pub(crate) use self::slot_rows::{OnMove, ROW_BYTES_MAX, ROWS_COUNTED_MAX, SlotRow, of_payers, send_weighed};
+pub(crate) use self::slot_rows::{
+    OnMove, ROW_BYTES_MAX, ROWS_COUNTED_MAX, SlotRow, of_payers, send_weighed,
+};
 pub(crate) use self::state::{ShapeHashes, ShapeState};
 pub(crate) use crate::notices::{ExchangeLeg, ShapeMessage, TransferMoved};
 

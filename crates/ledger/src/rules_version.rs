@@ -39,6 +39,8 @@ pub const RULES_WITH_GREETINGS: u64 = 9;
 pub const RULES_WITH_CORRECTIONS: u64 = 9;
 /// The first version that can give up a lost chain, and pauses clearing after a restore.
 pub const RULES_WITH_RECOVERY: u64 = 9;
+/// The first version with escrows.
+pub const RULES_WITH_ESCROWS: u64 = 9;
 /// The first version under which a member can state the nodes of validators.
 pub const RULES_WITH_STATED_NODES: u64 = 9;
 /// The first version with transactions, reversals and credit lines.
@@ -92,6 +94,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_documents: bool,
     /// A capture can pay further merchants.
     pub(crate) has_split_captures: bool,
+    /// A hold can name keys that must sign its captures and its void.
+    pub(crate) has_escrows: bool,
     /// A customer can give a transfer back by naming it, as a merchant refunds a payment.
     pub(crate) has_returns: bool,
     /// A `redeem` can be returned or rebooked with its proof, and a closed account keeps its signers.
@@ -150,8 +154,8 @@ impl RulesVersion {
             fund_requests_max: match version {
                 0..=4 => UNANSWERED_MAX,
                 5..=8 => FUND_REQUESTS_MAX,
-                // A claim gets two replies.
-                _ => FUND_REQUESTS_MAX / 2,
+                // A claim gets up to three replies.
+                _ => FUND_REQUESTS_MAX / 3,
             },
             payment_amount_max: if version >= 5 { PAYMENT_AMOUNT_MAX } else { u128::MAX },
             has_terms: version >= 6,
@@ -163,6 +167,7 @@ impl RulesVersion {
             has_cancellations: version >= 9,
             has_documents: version >= 8,
             has_split_captures: version >= 8,
+            has_escrows: version >= RULES_WITH_ESCROWS,
             has_returns: version >= 8,
             has_corrections: version >= RULES_WITH_CORRECTIONS,
             has_exchanges: version >= 8,

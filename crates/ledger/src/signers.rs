@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::AccountStatus;
 use tributary_chain::epoch::ShortId;
 use tributary_chain::signers::{
-    JointSignature, KeyReset, KeySignature, SEVERAL_SIGNERS, SIGNERS_MAX, Signers, SignersChange, SignersError, SignersOrder,
-    joint_message,
+    JointSignature, KeyReset, KeySignature, SEVERAL_SIGNERS, SIGNERS_MAX, Signers, SignersChange,
+    SignersError, SignersOrder, joint_message,
 };
 use tributary_chain::terms::{Terms, approval_message};
 use tributary_types::payment::Payment;

@@ -18,8 +18,8 @@ mod transactions;
 use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
 
-pub(crate) use self::holds::Holds;
 pub use self::holds::{AccountHolds, Hold};
+pub(crate) use self::holds::{Approvers, Holds, MovingEscrow};
 pub use self::keys::{KeptKey, KeyScope};
 pub use self::refunds::{RefundedPayment, refund_account, refund_time};
 pub use self::reversals::{reversal_account, reversible};
@@ -41,6 +41,7 @@ impl Core {
             && (version.has_signers || terms.joint_signature.is_none())
             && (version.has_compliance || !terms.are_for_policies())
             && (version.has_split_captures || !terms.purpose.is_split_capture())
+            && (version.has_escrows || terms.purpose.escrow().is_none())
             && (version.has_exchanges || terms.purpose.exchange().is_none())
             && (version.has_transactions || terms.purpose.transaction().is_none())
             && (version.has_cancellations || terms.cancellation.is_none())

@@ -55,7 +55,8 @@ impl MovementKind {
             (PaymentKind::Payment, _) => Self::Payment,
             // A return has its link on the payer's chain only.
             (PaymentKind::Transfer, _) => Self::Transfer,
-            (_, Some(Link::RefundOf(_))) | (PaymentKind::Refund, Some(Link::ExchangeOf(_) | Link::ReversalIn(_))) => {
+            (_, Some(Link::RefundOf(_)))
+            | (PaymentKind::Refund, Some(Link::ExchangeOf(_) | Link::ReversalIn(_))) => {
                 Self::Refund
             }
             // A refusal has no link, so only the declared kind is known.

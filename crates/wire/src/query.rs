@@ -22,9 +22,9 @@ use tributary_ledger::proof::{
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::signers::AccountSigners;
 use tributary_ledger::{
-    AccountHolds, AccountView, BookedTransaction, BooksReport, ChannelStatus, CreditLine, EngineState, EpochsView, Hold, KeptKey,
-    KeyScope, MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus,
-    ValidatorsView,
+    AccountHolds, AccountView, BookedTransaction, BooksReport, ChannelStatus, CreditLine,
+    EngineState, EpochsView, Hold, KeptKey, KeyScope, MerchantView, ProxyView, RefundedPayment,
+    RulesView, SettlementStatus, ValidatorsView,
 };
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;

@@ -13,7 +13,9 @@ use tributary_types::{ChainId, PaymentRecord};
 use tributary_wire::router::{Outcome, RouterError};
 
 use crate::router::request_part::{QueueId, RoutedPart, payment_index};
-use crate::router::validation::{account_of_operation, chain_of_operation, chain_of_payment, chain_of_transaction};
+use crate::router::validation::{
+    account_of_operation, chain_of_operation, chain_of_payment, chain_of_transaction,
+};
 
 /// Most requests have parts for at most this many queues.
 const PARTS_USUAL: usize = 4;
@@ -328,7 +330,8 @@ mod tests {
         let [shop, driver] = ["shop", "driver"].map(|name| account(AccountClass::Hf, name, 0));
         let (rider, label, amount) = (user("a", 0), "fare".parse().unwrap(), Amount::new(1));
         let terms = [(0, user("b", 1)), (1, shop)].map(|(payment, payee)| {
-            let leg = TransactionLeg { label, payer: rider, payee, amount, funding: Funding::Balance };
+            let leg =
+                TransactionLeg { label, payer: rider, payee, amount, funding: Funding::Balance };
             let terms = TransactionTerms { account: rider, legs: vec![leg], reversal: None };
             PaymentTerms { payment, terms: Terms::new(None, Purpose::Transaction(Box::new(terms))) }
         });

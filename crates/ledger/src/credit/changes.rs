@@ -38,7 +38,11 @@ impl Credit {
     }
 
     /// An account cannot be closed while it has a debt.
-    pub(crate) fn check_status(&self, account: AccountId, new: AccountStatus) -> Result<(), Refusal> {
+    pub(crate) fn check_status(
+        &self,
+        account: AccountId,
+        new: AccountStatus,
+    ) -> Result<(), Refusal> {
         let is_allowed = new != AccountStatus::Closed || self.debt(account).is_zero();
         ensure(is_allowed, OutcomeCode::AccountNotEmpty)
     }

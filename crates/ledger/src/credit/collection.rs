@@ -33,7 +33,12 @@ impl ChainState {
     }
 
     /// Repays what the account can, and returns when to try again. `None` if it cannot be tried now.
-    fn collect(&mut self, core: &mut Core, block: &mut Block, account: AccountId) -> Option<TimeMs> {
+    fn collect(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        account: AccountId,
+    ) -> Option<TimeMs> {
         // A line arrives before the holds of its account, and before the hand-over.
         core.check_slot(account).ok()?;
         let (id, row) = (unused_id(core, block, account)?, self.borrower_row(core, account)?);
@@ -111,7 +116,8 @@ impl HfChain {
         if !core.may_lend(&loan) || !has_room(block, 0) {
             return None;
         }
-        let permit = HfPermit::for_forced(self, (row, number), amount, block.late_position()).ok()?;
+        let permit =
+            HfPermit::for_forced(self, (row, number), amount, block.late_position()).ok()?;
         let receipt = self.book(core, permit);
         core.record_added_leg(block, &loan, Link::Loan(id), receipt);
         core.add_debt(number, account, amount, block.time);

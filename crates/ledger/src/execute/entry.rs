@@ -126,7 +126,7 @@ impl Ledger {
             // The money of an open hold is set aside, so its end waits for no other payment.
             _ if purpose
                 .named_hold()
-                .is_some_and(|it| core.open_hold(block, context, it).is_ok()) => {}
+                .is_some_and(|it| core.find_hold(block, context, it).is_ok()) => {}
             _ => core.check_headroom_queue(context)?,
         }
         match (purpose, &mut self.chain_state) {
@@ -142,7 +142,10 @@ impl Ledger {
                 user.refund(core, block, context, refund, is_proved)
             }
             (Purpose::Hold { duration_ms }, ChainState::User(user)) => {
-                user.hold(core, block, context, *duration_ms)
+                user.hold(core, block, context, *duration_ms, None)
+            }
+            (Purpose::Escrow(it), ChainState::User(user)) => {
+                user.hold(core, block, context, it.duration_ms, Some(&it.escrow))
             }
             (Purpose::Capture(hold), ChainState::User(user)) => {
                 user.capture(core, block, context, (*hold, &[]), fingerprint)
@@ -168,15 +171,16 @@ impl Ledger {
         let is_return = self.core.rules.version.has_returns
             && payment.kind == PaymentKind::Transfer
             && payment.debit.is_user();
-        // Only the merchant's institution ends a hold early. Else it would guarantee nothing.
+        let ending = |hold| (PaymentKind::Payment, self.core.party_to_end_hold(context, hold));
         let (kind, sponsored) = match purpose {
             Purpose::Plain | Purpose::Exchange(_) | Purpose::Transaction(_) => return Ok(()),
             Purpose::Refund(_) if is_return => (PaymentKind::Transfer, payment.debit),
             Purpose::Refund(_) => (PaymentKind::Refund, payment.debit),
-            Purpose::Hold { .. } | Purpose::Split(_) => (PaymentKind::Payment, payment.debit),
-            Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {
-                (PaymentKind::Payment, payment.credit)
+            Purpose::Hold { .. } | Purpose::Escrow(_) | Purpose::Split(_) => {
+                (PaymentKind::Payment, payment.debit)
             }
+            Purpose::Capture(hold) | Purpose::Void(hold) => ending(*hold),
+            Purpose::SplitCapture(it) => ending(it.hold),
         };
         match (Movement::of(payment)?, &self.chain_state) {
             _ if payment.kind != kind => return Err(OutcomeCode::KindMismatch.into()),
@@ -189,7 +193,9 @@ impl Ledger {
         match purpose {
             // A suspension must not lock the money of other members' customers.
             Purpose::Void(_) if sponsored.institution() == context.institution => {}
-            Purpose::Hold { .. } => self.core.check_sponsor(context.institution, sponsored)?,
+            Purpose::Hold { .. } | Purpose::Escrow(_) => {
+                self.core.check_sponsor(context.institution, sponsored)?
+            }
             _ => self.core.check_sponsor_or_successor(context.institution, sponsored)?,
         }
         context.check_amount(&self.core)

@@ -91,7 +91,6 @@ impl Core {
             Action::ChangeCredit(it) => {
                 matches!(it.change, CreditChange::Set(terms) if !terms.limit.is_zero())
             }
-            Action::ReserveName(_) => true,
             _ => action.opening().is_some(),
         }
     }

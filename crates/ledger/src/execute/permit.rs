@@ -203,7 +203,7 @@ impl UserChain {
                 Ok((Row::Control(control), Row::Account(payee)))
             }
             Plan::Split(it, legs) => {
-                *leg_rows = self.find_split_rows(core, it, legs.all)?;
+                *leg_rows = self.find_split_rows(core, it, legs.all, false)?;
                 Ok(leg_rows[leg_rows.len() - 1])
             }
             Plan::Exchange(_, legs, peer) => {

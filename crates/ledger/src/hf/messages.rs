@@ -169,7 +169,8 @@ impl HfChain {
         (to, number): (ChainId, u32),
         (requested, on_credit): (Amount, bool),
     ) {
-        let (merchant, own) = (self.merchants.row(number), self.grantable(core, to, number, requested));
+        let (merchant, own) =
+            (self.merchants.row(number), self.grantable(core, to, number, requested));
         let is_lent = on_credit
             && own < requested
             && merchant.status == AccountStatus::Open

@@ -105,7 +105,11 @@ impl Core {
     }
 
     /// Remembers a marker. If the request is a claim, returns whether it is on credit.
-    pub(super) fn follow_markers(&mut self, source: ChainId, request: &FundRequest) -> Option<bool> {
+    pub(super) fn follow_markers(
+        &mut self,
+        source: ChainId,
+        request: &FundRequest,
+    ) -> Option<bool> {
         let place = self.recalls.get().marked.iter().position(|it| it.0 == source);
         let marker = place.map(|place| self.recalls.change().marked.remove(place).1);
         let marker = marker.filter(|(account, _)| *account == request.account);
@@ -231,7 +235,13 @@ impl HfChain {
         self.announce_old_orders(core);
     }
 
-    fn answer_claims(&mut self, core: &mut Core, block: &mut Block, number: u32, recall: &mut Recall) {
+    fn answer_claims(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        number: u32,
+        recall: &mut Recall,
+    ) {
         recall.claims.retain(|it| core.is_active(it.chain));
         recall.claims.retain(|&Claim { chain, amount, until, on_credit }| {
             let is_answered = core.channels.can_send_reply(chain)

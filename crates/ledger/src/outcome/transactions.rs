@@ -85,7 +85,10 @@ impl BlockOutcomes {
                 let number = entry.payment as usize;
                 let index = start + batch.operations.len() + number;
                 if let Some(terms) = entry.terms.purpose.transaction()
-                    && self.receipts.get(index).is_some_and(|it| it.code.is_committed() && !it.replay)
+                    && self
+                        .receipts
+                        .get(index)
+                        .is_some_and(|it| it.code.is_committed() && !it.replay)
                     && let Some(Ok(payment)) = batch.payments.get(number).map(PaymentRecord::parse)
                     && let Some(at) = position_of(index)
                 {

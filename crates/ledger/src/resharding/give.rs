@@ -181,8 +181,9 @@ impl UserChain {
             return Err(Obstacle::NewAsset);
         }
         let tables = core.moving_tables();
-        // The rows fill their messages, except the last of each table. One more ends the hand-over.
-        let messages_max = GROUP_ROWS_MAX / ROWS_PER_MESSAGE + tables.len() + 1;
+        let kinds = tables.len() + usize::from(core.rules.version.has_escrows);
+        // The rows fill their messages, except the last of each kind. One more ends the hand-over.
+        let messages_max = GROUP_ROWS_MAX / ROWS_PER_MESSAGE + kinds + 1;
         if core.is_given_up(receiver)
             || !core.channels.has_room(receiver, messages_max, OUTBOX_BYTES_MAX)
         {

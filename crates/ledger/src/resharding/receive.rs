@@ -35,6 +35,9 @@ impl UserChain {
                 core.take_room(source, number, holds);
                 Ok(())
             }
+            ShapeMessage::Escrows(rows) if core.rules.version.has_escrows => {
+                core.take_escrows(source, rows, block.time)
+            }
             ShapeMessage::Signers(rows) if core.rules.version.has_signers => {
                 core.take_rows(source, rows, block.time)
             }
@@ -49,6 +52,7 @@ impl UserChain {
             }
             ShapeMessage::Room(_)
             | ShapeMessage::CreditLines(_)
+            | ShapeMessage::Escrows(_)
             | ShapeMessage::Signers(_)
             | ShapeMessage::Profiles(_)
             | ShapeMessage::Orders(_) => Err(RuleBroken("malformed message about the shape")),

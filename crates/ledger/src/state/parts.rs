@@ -135,7 +135,7 @@ impl Core {
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
-        let Holds { table: holds, payers: _ } = holds;
+        let Holds { table: holds, payers: _, escrows } = holds;
 
         let accounts = &mut Rows(accounts, |root, tree| root.parts.accounts = tree);
         visit(section::ACCOUNTS, accounts, OnMove::rows::<Account>());
@@ -185,6 +185,11 @@ impl Core {
         }
         if version.has_compliance {
             compliance.each_part(visit);
+        }
+        if version.has_escrows {
+            // An escrow travels inside the message of its hold.
+            let escrows = &mut Entries::once_used::<{ section::ESCROWS }>(escrows);
+            visit(section::ESCROWS, escrows, Stays);
         }
     }
 }
@@ -356,6 +361,8 @@ pub(crate) mod section {
     pub(crate) const FLOATS: u8 = 51;
     /// By row number.
     pub(crate) const CHARGES: u8 = 52;
+    /// By row number, from version 9 of the rules on.
+    pub(crate) const ESCROWS: u8 = 59;
     /// One page, from the first greeting or broken rule under version 9 on.
     pub(crate) const PEERS: u8 = 49;
     /// By row number.

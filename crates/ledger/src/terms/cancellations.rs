@@ -60,7 +60,7 @@ impl Ledger {
         }
         let payer = terms.parties(payment).0;
         let (sponsored, fits_purpose) = match terms.purpose.named_hold() {
-            Some(_) => (payment.credit, payment.kind == PaymentKind::Payment),
+            Some(id) => (core.party_to_end_hold(context, id), payment.kind == PaymentKind::Payment),
             // The record of a merchant's exchange debits the last dealer.
             None => (payer, payer == payment.debit || payment.debit.is_merchant()),
         };

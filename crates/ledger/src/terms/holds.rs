@@ -213,15 +213,21 @@ impl Core {
         let before = payers.held(payer);
         payers.set_held(payer, if is_held { before + amount } else { before - amount });
         self.reserve_fee_headroom(fee, is_held);
+        if !is_held {
+            self.note_income(payer, fee.debit);
+        }
     }
 
-    /// An account's debit total after it pays `amount` with money that is neither held nor blocked.
+    /// An account's debit total after it pays `amount` with money that is not held, blocked or owed.
     ///
     /// # Errors
     /// `insufficient_funds` with the available amount; `amount_overflow`.
     #[inline(always)]
     pub(crate) fn debits_after(&self, payer: u32, amount: Amount) -> Result<Amount, Refusal> {
-        if self.terms.holds.payers.has_holds(payer) || !self.compliance.restrictions.are_none() {
+        if self.terms.holds.payers.has_holds(payer)
+            || self.credit.debtors.contains(payer)
+            || !self.compliance.restrictions.are_none()
+        {
             self.check_available(payer, amount)?;
         }
         self.accounts.row(payer).debits_after(amount)
@@ -231,6 +237,7 @@ impl Core {
     fn check_available(&self, payer: u32, amount: Amount) -> Result<(), Refusal> {
         let id = self.accounts.row(payer).id;
         let available = self.compliance.restrictions.unblocked(id, self.unheld(payer));
+        let available = available.checked_sub(self.debt_of(payer, id)).unwrap_or_default();
         if available < amount && id.is_user() {
             Err(Refusal::insufficient(available))
         } else {
@@ -358,6 +365,9 @@ impl Core {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
         self.free_headroom_of(&hold, amount);
         let is_detached = self.is_detached(&hold);
+        if !is_detached {
+            self.note_income(payer, hold.payer);
+        }
         let Holds { table, payers, .. } = &mut self.terms.holds;
         if !is_detached {
             payers.set_held(payer, payers.held(payer) - amount.get());

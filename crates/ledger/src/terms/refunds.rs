@@ -162,7 +162,8 @@ impl UserChain {
 /// The proved payment, if it is committed, and no seizure, loan, repayment, or leg of an exchange or reversal.
 pub(super) fn refundable(proved: &ProvedPayment, version: &RulesVersion) -> Option<Payment> {
     if version.has_transactions
-        && let Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)) = proved.receipt.link()
+        && let Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)) =
+            proved.receipt.link()
     {
         return None;
     }

@@ -83,7 +83,9 @@ impl Query {
             | Self::HistoryWithin { account, .. }
             | Self::Totals { merchant: account, .. }
             | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
-            Self::AccountIds(all) | Self::CreditLines(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
+            Self::AccountIds(all) | Self::CreditLines(all) => {
+                (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice()))
+            }
             Self::Compliance(query) => match (query.account(), query.home()) {
                 (_, Some(account)) => (OfAccount(account), HomeOf(account)),
                 (Some(account), None) => (OfAccount(account), Asked),

@@ -39,7 +39,9 @@ impl UserChain {
             Booking::Hold(until) => core.add_hold(TOKEN, rows.0.number(), payment, until),
             Booking::Split(legs) => {
                 let link = Link::LegOf(payment.id).to_detail();
-                self.post_own_first(core, block, payment.id, legs, link, |_, _, leg| Some(leg_rows[leg]))
+                self.post_own_first(core, block, payment.id, legs, link, |_, _, leg| {
+                    Some(leg_rows[leg])
+                })
             }
             Booking::Exchange(legs, peer) => {
                 if let Some(peer) = peer {
@@ -76,10 +78,16 @@ impl UserChain {
         let all = legs.all.iter().enumerate().map(|(index, leg)| (index, leg, detail));
         let own = all.clone().find(|it| it.1.id == submitted);
         let all = own.into_iter().chain(all.filter(|it| it.1.id != submitted));
-        post_legs(core, block, (submitted, legs.fingerprint), all, |core, block, index, position| {
-            let rows = rows_of(self, core, index).expect(CHECKED);
-            self.post(core, block, rows, legs.all[index].amount, position)
-        })
+        post_legs(
+            core,
+            block,
+            (submitted, legs.fingerprint),
+            all,
+            |core, block, index, position| {
+                let rows = rows_of(self, core, index).expect(CHECKED);
+                self.post(core, block, rows, legs.all[index].amount, position)
+            },
+        )
     }
 
     /// Debits one row, credits the other, and adds the entry at `position` to both histories.
@@ -110,6 +118,7 @@ impl UserChain {
         };
         let previous_credit = match payee {
             Row::Account(row) => {
+                core.note_income(row, core.accounts.row(row).id);
                 let account = core.accounts.row_mut(row);
                 add_entry(&mut account.credits, &mut account.last, amount, position)
             }

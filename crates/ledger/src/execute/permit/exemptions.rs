@@ -84,19 +84,19 @@ impl<'a> Permit<'a> {
         Some(Self::for_fee(TOKEN, core, block, fee, (payer, proxy)))
     }
 
-    /// No owner, freeze or policy can stop a regulator. A seizure stays within one institution, so
-    /// it needs no headroom.
-    pub(crate) fn for_seizure(
+    /// No owner, freeze or policy can stop a seizure or a repayment. Both stay within one
+    /// institution, so they need no headroom.
+    pub(crate) fn for_forced(
         chain: &UserChain,
         core: &mut Core,
         block: &Block,
-        seizure: &'a Payment,
+        payment: &'a Payment,
         (payer, proxy): (u32, u32),
     ) -> Result<Self, Refusal> {
-        core.accounts.row(payer).debits_after(seizure.amount)?;
-        chain.proxies.row(proxy).after_payment(seizure.amount)?;
-        core.compliance.exclude_from_limits(seizure.debit, seizure.amount);
-        Ok(Self::to_post(seizure, (Row::Account(payer), Row::Proxy(proxy)), block.late_position()))
+        core.accounts.row(payer).debits_after(payment.amount)?;
+        chain.proxies.row(proxy).after_payment(payment.amount)?;
+        core.compliance.exclude_from_limits(payment.debit, payment.amount);
+        Ok(Self::to_post(payment, (Row::Account(payer), Row::Proxy(proxy)), block.late_position()))
     }
 
     /// A bank has moved the money already, so of all policies only an embargo can stop a correction.

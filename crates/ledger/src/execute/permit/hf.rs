@@ -3,7 +3,7 @@
 use tributary_types::{Amount, OutcomeCode, PaymentKind, Position, Receipt, TimeMs};
 
 use super::book::add_entry;
-use super::{TOKEN, fits};
+use super::{Rows, TOKEN, fits};
 use crate::execute::movement::HfMovement::{self, HfToHf, HfToIssuer, IssuerToHf};
 use crate::execute::payment::{PaymentContext, moved};
 use crate::hf::HfChain;
@@ -72,6 +72,12 @@ impl HfChain {
 }
 
 impl HfPermit {
+    /// A leg or loan was checked together with its whole transaction.
+    pub(super) const fn for_leg((payer, payee): Rows, amount: Amount, position: Position) -> Self {
+        let movement = if payee.account().is_some() { HfToIssuer } else { HfToHf };
+        Self { movement, rows: (payer.number(), payee.number()), amount, position }
+    }
+
     /// As [`super::Permit::for_correction`], for a merchant.
     pub(crate) fn for_correction(
         chain: &HfChain,

@@ -197,7 +197,7 @@ impl Core {
     }
 
     /// Evaluates the policies for a paying merchant or issuer.
-    pub(super) fn rule_on_merchant(&self, legs: &[Payment]) -> Ruling {
+    pub(crate) fn rule_on_merchant(&self, legs: &[Payment]) -> Ruling {
         if legs[0].debit.class() != AccountClass::Hf {
             return self.rule_on_issue(&legs[0]);
         }

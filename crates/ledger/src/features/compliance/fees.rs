@@ -67,7 +67,8 @@ impl UserChain {
         let total = sum_of(legs).checked_add(sum).ok_or(OutcomeCode::AmountOverflow)?;
         core.debits_after(payer, total)?;
         // The other legs may pay the same merchant as a fee.
-        let due = self.due_fees(core, block, (payment, payer), ruling, (legs.len(), 0), Some(total))?;
+        let due =
+            self.due_fees(core, block, (payment, payer), ruling, (legs.len(), 0), Some(total))?;
         let all: Vec<_> = legs.iter().chain(due.fees.iter().map(|(leg, _)| leg)).copied().collect();
         core.check_headroom(&all)?;
         Ok(due)
@@ -168,8 +169,8 @@ impl Core {
         self.cluster_policies().iter().all(|it| it.number != last.rule.policy).then_some(*last)
     }
 
-    /// Records a fee or a seizure as the next late outcome, and uses up its id.
-    pub(super) fn record_added_leg(
+    /// Records a payment that the chain has made as the next late outcome, and uses up its id.
+    pub(crate) fn record_added_leg(
         &mut self,
         block: &mut Block,
         leg: &Payment,

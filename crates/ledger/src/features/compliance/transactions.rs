@@ -57,7 +57,14 @@ impl ChainState {
                 core.check_fee_maximum(context, row, Amount::new(fee_sum))?;
                 let cause = Payment { debit: paid[0].debit, ..*context.payment };
                 let before = (outcomes, writes.fees().count());
-                writes.due.push(user.due_fees(core, block, (&cause, row), &ruling, before, None)?);
+                writes.due.push(user.due_fees(
+                    core,
+                    block,
+                    (&cause, row),
+                    &ruling,
+                    before,
+                    None,
+                )?);
             }
             writes.periods.extend(customer.map(|(_, row)| row).zip(periods));
             approvals.extend(ruling.approvals);

@@ -70,7 +70,11 @@ impl Core {
         if escrows.len() == 0 { None } else { escrows.get(hold.key()).map(|row| &row.escrow) }
     }
 
-    pub(super) fn check_new_escrow(&self, payer: AccountId, escrow: &Escrow) -> Result<(), Refusal> {
+    pub(super) fn check_new_escrow(
+        &self,
+        payer: AccountId,
+        escrow: &Escrow,
+    ) -> Result<(), Refusal> {
         ensure(escrow.signers.reset_delay_ms.is_none(), OutcomeCode::Malformed)?;
         escrow.signers.validate()?;
         let escrows = &self.terms.holds.escrows;
@@ -97,7 +101,11 @@ impl Core {
     ///
     /// Only the merchant's side ends a plain hold early. Else it would guarantee nothing. The keys
     /// decide about an escrow, so either side may submit their decision.
-    pub(crate) fn party_to_end_hold(&self, context: &PaymentContext<'_>, id: PaymentId) -> AccountId {
+    pub(crate) fn party_to_end_hold(
+        &self,
+        context: &PaymentContext<'_>,
+        id: PaymentId,
+    ) -> AccountId {
         let (payment, sender) = (context.payment, context.institution);
         if !self.rules.version.has_escrows
             || sender == payment.credit.institution()

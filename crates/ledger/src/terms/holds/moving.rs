@@ -9,7 +9,6 @@ use tributary_chain::terms::Escrow;
 use tributary_types::{ChainId, Encode as _, SlotRange, TimeMs, canonical};
 
 use super::{EscrowRow, Hold, Holds};
-use crate::collections::expiring::Entry as _;
 use crate::limits::GROUP_ROWS_MAX;
 use crate::refusal::RuleBroken;
 use crate::resharding::{

@@ -84,7 +84,12 @@ impl Purse {
 
 impl TransactionPermit {
     /// The place of the account's purse. Each account is looked up once.
-    pub(super) fn purse(&mut self, chain: &ChainState, core: &Core, id: AccountId) -> Option<usize> {
+    pub(super) fn purse(
+        &mut self,
+        chain: &ChainState,
+        core: &Core,
+        id: AccountId,
+    ) -> Option<usize> {
         self.purses.iter().position(|it| it.id == id).or_else(|| {
             self.purses.push(Purse::find(chain, core, id)?);
             Some(self.purses.len() - 1)
@@ -159,7 +164,8 @@ impl TransactionPermit {
     pub(super) fn check_totals(&mut self, chain: &ChainState, core: &Core) -> Result<(), Refusal> {
         let fees: Vec<_> = self.writes.fees().map(|fee| (fee.credit, fee.amount.get())).collect();
         for (merchant, amount) in fees {
-            let place = self.purse(chain, core, merchant).ok_or(OutcomeCode::UnknownCreditAccount)?;
+            let place =
+                self.purse(chain, core, merchant).ok_or(OutcomeCode::UnknownCreditAccount)?;
             self.purses[place].received = self.purses[place].received.saturating_add(amount);
         }
         for purse in &self.purses {
@@ -188,7 +194,11 @@ impl TransactionPermit {
     ///
     /// # Errors
     /// `float_too_low`, with the first merchant whose last claim was granted too little, if any.
-    pub(super) fn check_floats(&self, user: &mut UserChain, core: &mut Core) -> Result<(), Refusal> {
+    pub(super) fn check_floats(
+        &self,
+        user: &mut UserChain,
+        core: &mut Core,
+    ) -> Result<(), Refusal> {
         let (mut is_short, mut exhausted) = (false, None);
         for purse in self.purses.iter().filter(|it| it.from_float > 0) {
             let (number, need) = (purse.row.number(), Amount::new(purse.from_float));
