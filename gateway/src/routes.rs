@@ -8,6 +8,7 @@ mod holds;
 pub(crate) mod refunds;
 pub mod signers;
 mod splits;
+mod transactions;
 mod withdrawals;
 
 mod first_uses;
@@ -21,6 +22,7 @@ pub(crate) mod streams;
 mod webhook_start;
 mod webhooks;
 
+mod credit;
 mod customers;
 mod erasures;
 mod keys;
@@ -60,23 +62,24 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(status::get_payment_document))
         .routes(routes!(status::get_payment_document_proof))
         .routes(routes!(first_uses::get_idempotency_key))
-        .routes(routes!(dry_runs::dry_run))
-        .routes(routes!(dry_runs::dry_run_split))
-        .routes(routes!(dry_runs::dry_run_refund))
+        .merge(dry_runs::described())
         .routes(routes!(refunds::create_refund))
         .routes(routes!(status::list_refunds))
         .routes(routes!(splits::create_split))
         .routes(routes!(splits::get_split))
         .routes(routes!(splits::refund_split))
+        .routes(routes!(transactions::create_transaction))
+        .routes(routes!(transactions::get_transaction))
+        .routes(routes!(transactions::reversals::create_reversal))
+        .routes(routes!(credit::set_credit_line))
+        .routes(routes!(credit::write_off_debt))
         .routes(routes!(holds::create_hold, hold_lists::list_holds))
-        .routes(routes!(dry_runs::dry_run_hold))
         .routes(routes!(holds::get_hold))
         .routes(routes!(holds::capture_hold))
         .routes(routes!(holds::void_hold))
         .routes(routes!(quotes::list_rates))
         .routes(routes!(quotes::create_quote))
         .routes(routes!(exchanges::create_exchange))
-        .routes(routes!(dry_runs::dry_run_exchange))
         .routes(routes!(exchanges::get_exchange))
         .merge(withdrawals::described())
         .merge(customers::described())

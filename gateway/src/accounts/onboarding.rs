@@ -16,6 +16,7 @@ use tributary_reports::{Blocked, ISSUER};
 use utoipa::ToSchema;
 
 pub use self::blocks::Blocks;
+pub(crate) use self::blocks::CreditLine;
 pub use self::list::{CustomerList, ListedCustomer, list_customers};
 pub(crate) use self::list::{filter_of, filtered_customers};
 pub use self::texts::AccountTexts;

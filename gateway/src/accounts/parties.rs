@@ -8,6 +8,7 @@ use crate::access::caller::Caller;
 use crate::accounts::Account;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
+use crate::server::input::Parsed;
 
 const KINDS: &str = "a `payment` goes from a customer to a merchant, a `payout` back, and a \
                      `transfer` between two of one type; `issue` and `redeem` have the issuer at \
@@ -50,6 +51,31 @@ pub struct Party {
     pub side: Side,
     pub account: Option<Account>,
     pub sent_type: Option<AccountType>,
+}
+
+/// The name or id of either a customer or a merchant.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, expecting = "an object with `customer` or `merchant`")]
+pub struct TypedAccount {
+    #[schema(value_type = Option<String>)]
+    customer: Option<Parsed<Account>>,
+    #[schema(value_type = Option<String>)]
+    merchant: Option<Parsed<Account>>,
+}
+
+impl TypedAccount {
+    pub fn checked(&self, field: &str) -> Result<(AccountClass, Account), Problem> {
+        match (&self.customer, &self.merchant) {
+            (Some(customer), None) => Ok((AccountClass::User, customer.0)),
+            (None, Some(merchant)) => Ok((AccountClass::Hf, merchant.0)),
+            _ => Err(Code::InvalidRequest.because("send either `customer` or `merchant`").at(field)),
+        }
+    }
+
+    pub async fn find(&self, caller: &Caller, field: &str) -> Result<AccountId, Problem> {
+        let (class, account) = self.checked(field)?;
+        caller.account_of(class, account).await.map_err(|it| it.at(field))
+    }
 }
 
 impl Kind {

@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tributary_client::{
     AccountId, AskError, AssetCode, ChainId, Client, Epoch, Epochs, EventCursor, EventFilter,
-    HistoryEntry, TimeMs,
+    HistoryEntry, OutcomeCode, TimeMs,
 };
 use tributary_database::index::{Coverage, Entry, ExpiryPlace};
 use tributary_reports::index::{IndexError, entries_of};
@@ -25,6 +25,7 @@ use crate::events::event_types::EventTypes;
 use crate::events::feed_cursor::FeedCursor;
 use crate::events::restore::Restore;
 use crate::limits::{EVENT_INTERVAL, PAGE_ENTRIES_MAX, WAIT_MIN};
+use crate::payments::hold::{escrow_fields, read_escrows};
 use crate::payments::index;
 use crate::payments::payment::Payment;
 
@@ -98,7 +99,7 @@ pub async fn page(
     let mut has_more = blocks.has_more || expired.len() == PAGE_ENTRIES_MAX;
     let payments = entries_of(client, &blocks.entries).await?;
     let mut entries = merged(payments, expired, blocks.has_more).into_iter();
-    let mut events = Vec::new();
+    let (mut events, mut holds) = (Vec::new(), Vec::new());
     if types.has_withdrawals() {
         match Box::pin(withdrawals::read(api, client, selection, &mut next, count)).await? {
             Ok((steps, has_more_steps)) => (events, has_more) = (steps, has_more || has_more_steps),
@@ -119,8 +120,12 @@ pub async fn page(
         if let Some(name) = types.name_of(&entry).filter(|_| is_wanted) {
             let currency = currency(client, payment.asset).await?;
             events.push(Event::new(name, &entry, currency, &next, &blocks.epochs));
+            if entry.outcome == OutcomeCode::Held {
+                holds.push((events.len() - 1, entry));
+            }
         }
     }
+    add_escrows(client, &mut events, holds).await?;
     if !events.is_empty() {
         let payments = events.iter_mut().map(|it| &mut it.data).collect();
         Box::pin(api.fill(payments, viewer, text_wait)).await;
@@ -130,6 +135,24 @@ pub async fn page(
     }
     next.chains = blocks.next;
     Ok(Page { events, next, has_more, restores: blocks.restores, index })
+}
+
+/// `holds` has the index and entry of each event of a hold. An event is sent once, so the page fails
+/// if a later read can succeed.
+async fn add_escrows(
+    client: &Client,
+    events: &mut [Event],
+    holds: Vec<(usize, Entry)>,
+) -> Result<(), AskError> {
+    let (places, holds): (Vec<usize>, Vec<Entry>) = holds.into_iter().unzip();
+    for (read, at) in read_escrows(client, &holds).await.into_iter().zip(places) {
+        let hold = &mut events[at].data;
+        (hold.escrow, hold.escrow_missing) = match read {
+            Ok(_) | Err(AskError::Refused(_)) => escrow_fields(read),
+            Err(error) => return Err(error),
+        };
+    }
+    Ok(())
 }
 
 async fn expired_holds(

@@ -1,7 +1,12 @@
 //! A hold as the API shows it.
 
-use serde::Serialize;
-use tributary_client::{AccountId, Amount, AssetCode, HoldReport, Payment, PaymentId, TimeMs};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use tributary_client::{
+    AccountId, Amount, AskError, AssetCode, ChainId, Client, DocumentFingerprint, Escrow,
+    HoldReport, OutcomeCode, Payment, PaymentId, PublicKey, TimeMs,
+};
 use tributary_database::index::{Entry, HoldStatus};
 use tributary_database::texts::{Description, Metadata, Texts};
 use tributary_reports::times::iso;
@@ -12,6 +17,7 @@ use crate::accounts::parties::AccountType;
 use crate::accounts::party_names::PartyDetails;
 use crate::features::compliance::policies::{Fee, PaidFees};
 use crate::problem::Problem;
+use crate::problem::catalogue::Code;
 
 #[derive(Serialize, ToSchema)]
 pub struct Hold {
@@ -34,6 +40,13 @@ pub struct Hold {
     currency: AssetCode,
     #[schema(format = DateTime)]
     until: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    escrow: Option<Box<HoldEscrow>>,
+    /// `true` if the hold may be in escrow, which could not be read. Read it again. A hold with neither
+    /// this nor `escrow` is plain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    escrow_missing: Option<bool>,
     /// `open`, `captured` in full, `voided` or `expired`. Like `captured` and `released`, it can be
     /// missing for a hold that has ended and is not in the index.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,6 +88,65 @@ pub struct Hold {
     payee_details: Option<PartyDetails>,
 }
 
+/// Every capture and void needs the `approval` of these keys. The hold's expiry needs nobody.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HoldEscrow {
+    /// How many of the keys must sign.
+    threshold: u16,
+    /// Ed25519 keys in hexadecimal.
+    #[schema(value_type = Vec<String>, min_items = 1, max_items = 32)]
+    keys: Vec<PublicKey>,
+    /// The SHA-256 hash that a capture must have as its `document`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    document: Option<DocumentFingerprint>,
+}
+
+impl HoldEscrow {
+    pub(crate) fn checked(self) -> Result<Escrow, Problem> {
+        let escrow = Escrow::new(self.threshold, self.keys, self.document);
+        escrow.signers.validate().map_err(|it| Code::InvalidRequest.because(it).at("escrow"))?;
+        Ok(escrow)
+    }
+}
+
+impl From<Escrow> for HoldEscrow {
+    fn from(Escrow { signers, document }: Escrow) -> Self {
+        Self { threshold: signers.threshold, keys: signers.keys, document }
+    }
+}
+
+type EscrowRead = Result<Option<Escrow>, AskError>;
+
+/// One result for each entry. It reads once from each chain that has one of their holds.
+pub async fn read_escrows(client: &Client, entries: &[Entry]) -> Vec<EscrowRead> {
+    let mut holds = BTreeMap::<ChainId, Vec<usize>>::new();
+    for (at, it) in entries.iter().enumerate().filter(|(_, it)| it.outcome == OutcomeCode::Held) {
+        holds.entry(it.chain).or_default().push(at);
+    }
+    let mut all: Vec<EscrowRead> = vec![Ok(None); entries.len()];
+    for (chain, places) in holds {
+        let positions: Vec<_> = places.iter().map(|at| entries[*at].position).collect();
+        match Box::pin(client.escrows(chain, &positions)).await {
+            Ok(escrows) => places.into_iter().zip(escrows).for_each(|(at, it)| all[at] = Ok(it)),
+            Err(error) => places.into_iter().for_each(|at| all[at] = Err(error.clone())),
+        }
+    }
+    all
+}
+
+/// The fields `escrow` and `escrow_missing`.
+pub fn escrow_fields(read: EscrowRead) -> (Option<Box<HoldEscrow>>, Option<bool>) {
+    match read {
+        Ok(escrow) => (escrow.map(|it| Box::new(it.into())), None),
+        Err(error) => {
+            tracing::debug!(%error, "the escrow of a hold was not read");
+            (None, Some(true))
+        }
+    }
+}
+
 impl Hold {
     pub async fn of(caller: &Caller, report: &HoldReport) -> Result<Self, Problem> {
         let HoldReport { payment, remaining, until, .. } = *report;
@@ -83,6 +155,8 @@ impl Hold {
         let currency = caller.currency(payment.asset).await?;
         let mut hold = Self::new(&payment, currency, remaining, until, status, texts);
         add_names(caller, std::slice::from_mut(&mut hold)).await;
+        let escrow = Box::pin(caller.client().escrow(payment.debit, payment.id)).await;
+        (hold.escrow, hold.escrow_missing) = escrow_fields(escrow);
         let PaidFees { fees, is_missing } = caller.fees_of(&payment, Some(report.chain)).await;
         Ok(Self { fees, fees_missing: is_missing, ..hold })
     }
@@ -94,6 +168,10 @@ impl Hold {
             let currency = caller.currency(it.payment.asset).await?;
             let (until, status) = (it.held_until().unwrap_or(it.time), it.hold_status());
             holds.push(Self::new(&it.payment, currency, it.remaining(), until, status, texts));
+        }
+        let escrows = read_escrows(&caller.client(), entries).await;
+        for (hold, escrow) in holds.iter_mut().zip(escrows) {
+            (hold.escrow, hold.escrow_missing) = escrow_fields(escrow);
         }
         add_names(caller, &mut holds).await;
         Ok(holds)
@@ -118,6 +196,8 @@ impl Hold {
             is_open: !remaining.is_zero(),
             currency,
             until: iso(until),
+            escrow: None,
+            escrow_missing: None,
             state: status.map(|it| it.state.as_str()),
             captured: status.map(|it| it.captured),
             released: status.map(|it| it.released),

@@ -72,6 +72,10 @@ pub fn shown(entry: &Entry, currency: AssetCode) -> Payment {
 pub(crate) fn recorded(entry: &Entry, currency: AssetCode) -> Payment {
     let mut shown = Payment::recorded(&entry.payment, currency, &entry.receipt, entry.time);
     shown.void_of = entry.hold.filter(|_| !entry.outcome.is_committed());
+    if shown.transaction.is_some() {
+        (shown.label, shown.reversal_of) = (entry.label, entry.reverses);
+        shown.capture_of = entry.hold;
+    }
     shown
 }
 

@@ -2,17 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, Amount, AssetCode, Detail, HoldReport, Link, MovementKind, OutcomeCode, PaymentId,
+    AccountId, AccountName, Amount, AssetCode, Detail, Funding, HoldReport, LegRole, Link, MovementKind, OutcomeCode, PaymentId,
     PaymentKind, Receipt, Reference, TimeMs,
 };
 use tributary_database::texts::{Description, Metadata, Subject, Texts, inline_text};
-use tributary_reports::movement_word;
 use tributary_reports::times::iso;
+use tributary_reports::{movement_word, role_word};
 use utoipa::ToSchema;
 
 use crate::accounts::parties::AccountType;
 use crate::accounts::party_names::PartyDetails;
 use crate::features::compliance::policies::{Fee, PaidFees, Rule};
+use crate::payments::hold::HoldEscrow;
 
 /// Only `committed` means that the money has moved. Only `pending` can still change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -122,6 +123,21 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub leg_of: Option<PaymentId>,
+    /// The transaction or reversal that has booked it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub transaction: Option<PaymentId>,
+    /// `leg` of a transaction, leg of a `reversal`, `loan` or `repayment`. Absent for other payments.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<&'static str>,
+    /// Of a leg of a transaction or reversal. Not in lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub label: Option<AccountName>,
+    /// For a leg of a reversal: the payment that it gives back. It can be absent in lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub reversal_of: Option<PaymentId>,
     /// For a leg of an exchange: the exchange. The payer or the payee of the leg is a dealer.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -175,6 +191,13 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub until: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub escrow: Option<Box<HoldEscrow>>,
+    /// `true` if the hold may be in escrow, which could not be read. Read it again. A hold with neither
+    /// this nor `escrow` is plain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub escrow_missing: Option<bool>,
     /// In the reply to a refund of one leg of a split: the legs that it does not give back. In the reply
     /// to a capture: its further legs.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -232,6 +255,10 @@ impl Payment {
             refund_of: None,
             capture_of: None,
             leg_of: None,
+            transaction: None,
+            role: role_word(link),
+            label: None,
+            reversal_of: None,
             exchange_of: None,
             withdrawal: None,
             fee_of: None,
@@ -246,19 +273,38 @@ impl Payment {
             is_open: None,
             remaining: None,
             until: None,
+            escrow: None,
+            escrow_missing: None,
             other_legs: None,
             url: code.is_pending().then(|| url_of(payment.id, payment.debit)),
         };
+        shown.set_link(link);
+        shown
+    }
+
+    fn set_link(&mut self, link: Option<Link>) {
         match link {
-            Some(Link::RefundOf(id)) => shown.refund_of = Some(id),
-            Some(Link::CaptureOf(id)) => shown.capture_of = Some(id),
-            Some(Link::LegOf(id)) => shown.leg_of = Some(id),
-            Some(Link::ExchangeOf(id)) => shown.exchange_of = Some(id),
-            Some(Link::FeeOf(id)) => shown.fee_of = Some(id),
-            Some(Link::SeizedBy(id)) => shown.seized_by = Some(id),
+            Some(Link::RefundOf(id)) => self.refund_of = Some(id),
+            Some(Link::CaptureOf(id)) => self.capture_of = Some(id),
+            Some(Link::LegOf(id)) => self.leg_of = Some(id),
+            Some(Link::ExchangeOf(id)) => self.exchange_of = Some(id),
+            Some(Link::FeeOf(id)) => self.fee_of = Some(id),
+            Some(Link::SeizedBy(id)) => self.seized_by = Some(id),
+            Some(Link::PartOf(id) | Link::ReversalIn(id)) => self.transaction = Some(id),
+            Some(Link::Loan(id)) if id != self.id => self.transaction = Some(id),
             _ => {}
         }
-        shown
+    }
+
+    /// Adds what only the terms of its transaction tell.
+    pub fn with_role(mut self, role: LegRole) -> Self {
+        if let LegRole::Requested { label, funding, reverses } = role {
+            (self.label, self.reversal_of) = (Some(label), reverses);
+            if let Funding::Hold(hold) = funding {
+                self.capture_of = Some(hold);
+            }
+        }
+        self
     }
 
     /// A payment that was read from a block of this time.

@@ -25,7 +25,8 @@ use crate::accounts::onboarding::{
 use crate::accounts::{Account, in_path, no_such_account};
 use crate::api::Api;
 use crate::problem::Problem;
-use crate::server::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
+use crate::problem::catalogue::Code;
+use crate::server::input::{JsonBody, Nothing, OptionalBody, Parsed, Query, Segment};
 
 const CLASS: AccountClass = AccountClass::User;
 
@@ -53,6 +54,9 @@ pub struct NewCustomer {
     /// Selects the operator's placement rules.
     #[schema(value_type = Option<String>, pattern = "^[!-~]{1,32}$")]
     purpose: Option<AccountName>,
+    /// The name or id of a customer. The two always share a shard, so one transaction can have both.
+    #[schema(value_type = Option<String>)]
+    beside: Option<Parsed<Account>>,
     /// What pages call it.
     #[schema(max_length = 200)]
     display_name: Option<String>,
@@ -110,7 +114,7 @@ pub struct Customer {
     balance: Balance,
     #[schema(value_type = String)]
     held: Amount,
-    /// The balance without what is held, and without what a regulator has blocked.
+    /// The balance without what is held or owed, and without what a regulator has blocked.
     #[schema(value_type = String)]
     available: Balance,
     /// Absent if it is erased, or the account was opened without this database.
@@ -135,13 +139,23 @@ pub async fn create_customer(
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Opened>), Problem> {
     caller.require(Scope::Accounts)?;
-    let NewCustomer { name, currency, owner, purpose, display_name, description, metadata } =
+    let NewCustomer { name, currency, owner, purpose, beside, display_name, description, metadata } =
         body.object()?;
     let texts = change_of(display_name, description, metadata)?;
     let opening = Opening::check(&caller, CLASS, &name, texts).await?;
     let name = opening.new.name;
     let user = NewUser { name, asset: caller.asset(currency).await?, owner, purpose };
-    let id = caller.client().admin().open_users(&[user]).await.remove(0)?;
+    let id = match beside {
+        None => caller.client().admin().open_users(&[user]).await.remove(0)?,
+        Some(_) if purpose.is_some() => {
+            let rule = "`purpose` and `beside` both choose the shard: send only one";
+            return Err(Code::InvalidRequest.because(rule).at("beside"));
+        }
+        Some(Parsed(other)) => {
+            let other = caller.customer(other).await.map_err(|it| it.at("beside"))?;
+            Box::pin(caller.client().admin().open_beside(user, other)).await?
+        }
+    };
     let status = caller.client().account(id).await?.ok_or_else(no_such_account)?.value.status;
     opening.finish(&caller, id, currency, status).await
 }

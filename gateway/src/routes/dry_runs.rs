@@ -1,27 +1,48 @@
-//! `/v1/dry-runs`: checks the request for a payment, hold, split, refund or exchange, and moves nothing.
+//! `/v1/dry-runs`: checks a request that would move or hold money, and moves nothing.
+
+use std::sync::Arc;
 
 use axum::Json;
 use serde::Serialize;
 use tributary_client::compliance::RuleId;
 use tributary_client::{
-    AccountClass, AccountId, Amount, AskError, Client, Hash, OutcomeCode, Payment, PaymentId,
+    AccountClass, AccountId, Amount, AskError, Client, Funding, Hash, OutcomeCode, Payment, PaymentId,
     PublicKey, Request, Signers, new_payment_id,
 };
 use tributary_reports::actions::{Checks, Prediction};
 use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
-use super::holds::NewHold;
+use super::holds::{NewCapture, NewHold, NewVoid, OfCustomer};
 use super::payments::{Headers, NewPayment};
 use super::refunds::NewRefund;
 use super::splits::NewSplit;
+use super::status::OfPayer;
+use super::transactions::NewTransaction;
+use super::transactions::reversals::NewReversal;
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::accounts::parties::AccountType;
+use crate::api::Api;
 use crate::features::compliance::policies::Rule;
 use crate::features::exchange::routes::exchanges::NewExchange;
 use crate::payments::submit::Submission;
 use crate::problem::Problem;
-use crate::server::input::{JsonBody, KeyHeader, Nothing, Query};
+use crate::server::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Query, Segment};
+
+pub fn described() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(dry_run))
+        .routes(routes!(dry_run_hold))
+        .routes(routes!(dry_run_capture))
+        .routes(routes!(dry_run_void))
+        .routes(routes!(dry_run_split))
+        .routes(routes!(dry_run_refund))
+        .routes(routes!(dry_run_transaction))
+        .routes(routes!(dry_run_reversal))
+        .routes(routes!(dry_run_exchange))
+}
 
 #[derive(Serialize, ToSchema)]
 pub struct DryRun {
@@ -59,7 +80,7 @@ pub struct DryRun {
     /// What policies would take from the payer besides the amount. Absent if that is nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     fees: Option<Vec<DueFee>>,
-    /// One for each rule that demands an approval, also if the request has that.
+    /// One for each rule or escrow that demands an approval, also if the request has that.
     #[serde(skip_serializing_if = "Option::is_none")]
     approvals: Option<Vec<NeededApproval>>,
     /// What the keys of `approvals` sign. It covers the key, `fee_max` and `approval_expires_ms`, but not
@@ -89,7 +110,7 @@ pub struct NeededApproval {
     keys: Vec<PublicKey>,
     /// How many of them must sign `approval_hash`.
     threshold: u16,
-    /// Absent without the scope `read`.
+    /// Absent for an escrow, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     rule: Option<Rule>,
@@ -134,6 +155,38 @@ pub async fn dry_run_hold(
     check(&caller, &request.prepare(&caller, key).await?).await
 }
 
+/// Check a capture without making it
+#[utoipa::path(post, path = "/v1/dry-runs/holds/{id}/captures", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = NewCapture, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted. `approvals` has the keys of an escrow."),
+))]
+pub async fn dry_run_capture(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+    key: KeyHeader,
+    body: JsonBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewCapture>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, id, query, key).await?).await
+}
+
+/// Check a void without making it
+#[utoipa::path(post, path = "/v1/dry-runs/holds/{id}/void", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = Option<NewVoid>, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted. `approvals` has the keys of an escrow."),
+))]
+pub async fn dry_run_void(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+    key: KeyHeader,
+    OptionalBody(body): OptionalBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewVoid>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, id, query, key).await?).await
+}
+
 /// Check a split without making it
 #[utoipa::path(post, path = "/v1/dry-runs/splits", tag = "payments", params(Headers), request_body = NewSplit, responses(
     (status = 200, body = DryRun, description = "The request would be submitted. `payee` is the first leg's."),
@@ -166,6 +219,37 @@ pub async fn dry_run_refund(
     check(&caller, &request.prepare(&caller, key).await?.0).await
 }
 
+/// Check a transaction without making it
+#[utoipa::path(post, path = "/v1/dry-runs/transactions", tag = "payments", params(Headers), request_body = NewTransaction, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted. It does not tell whether the payers have the money."),
+))]
+pub async fn dry_run_transaction(
+    caller: Caller,
+    _: Query<Nothing>,
+    key: KeyHeader,
+    body: JsonBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewTransaction>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, key).await?).await
+}
+
+/// Check a reversal without making it
+#[utoipa::path(post, path = "/v1/dry-runs/transactions/{id}/reversals", tag = "payments", params(("id" = String, Path, format = "uuid"), OfPayer, Headers), request_body = Option<NewReversal>, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted. It does not tell whether the payers have the money."),
+))]
+pub async fn dry_run_reversal(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfPayer>,
+    key: KeyHeader,
+    OptionalBody(body): OptionalBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewReversal>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, id, query, key).await?).await
+}
+
 /// Check an exchange without making it
 ///
 /// It checks the payer's money, and the policies of your customers. It checks neither the quote nor the dealers.
@@ -195,7 +279,7 @@ pub(super) async fn check(
         merchant_orders: caller.api.policies.has_regulators(),
         approvals: true,
     };
-    let Prediction { ruling, is_covered, refusal, rule, exceeded_period, .. } =
+    let Prediction { ruling, is_covered, refusal, rule, exceeded_period, escrows, .. } =
         Prediction::read(&client, request, checks).await?;
     if let Some(limit) = exceeded_period {
         let rule = format!("a hold lasts at most {} seconds", limit.as_secs());
@@ -208,6 +292,9 @@ pub(super) async fn check(
     for (id, Signers { keys, threshold, .. }) in &ruling.approvals {
         let rule = name(caller, Some(*id)).await?;
         approvals.push(NeededApproval { keys: keys.clone(), threshold: *threshold, rule });
+    }
+    for Signers { keys, threshold, .. } in escrows.into_iter().map(|it| it.signers) {
+        approvals.push(NeededApproval { keys, threshold, rule: None });
     }
     let (joint_hash, joint_expires_ms) = Box::pin(to_sign_jointly(&client, request)).await?.unzip();
     let given = request.terms().approval.as_ref().map(|it| it.expires);
@@ -251,7 +338,13 @@ async fn to_sign_jointly(
 ) -> Result<Option<(Hash, u64)>, AskError> {
     let (payer, given) = (request.payment().debit, request.terms().joint_signature.as_ref());
     let expires = given.map(|it| it.expires).or(client.joint_expiry(request));
-    let Some(expires) = expires.filter(|_| payer.class() == AccountClass::User) else {
+    // The payer of a hold has signed that, and can be another institution's.
+    let purpose = &request.terms().purpose;
+    let is_held = purpose.named_hold().is_some()
+        || purpose.transaction().is_some_and(|it| {
+            it.legs.iter().all(|leg| leg.payer != payer || matches!(leg.funding, Funding::Hold(_)))
+        });
+    let Some(expires) = expires.filter(|_| payer.class() == AccountClass::User && !is_held) else {
         return Ok(None);
     };
     let signers = match client.admin().signers(payer).await {

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountClass, AccountId, PaymentId};
+use tributary_client::{AccountClass, AccountId, AssetId, PaymentId};
 use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
@@ -56,7 +56,8 @@ pub struct KeyUse {
 
 /// Find the first request with an idempotency key
 ///
-/// Name the accounts as that request did. Scope `read`. Without it, repeat the request itself.
+/// Name the accounts as that request did. For a transaction or reversal, name its `account` as both
+/// payer and payee. Scope `read`. Without it, repeat the request itself.
 #[utoipa::path(get, path = "/v1/idempotency-keys", tag = "payments", params(KeyQuery), responses(
     (status = 200, body = KeyUse, description = "The chain keeps the key."),
 ))]
@@ -86,7 +87,11 @@ pub async fn get_idempotency_key(
         payer,
         payer_type,
         kept_until: iso(kept.until),
-        url: url_of(kept.id, first.map_or(payer, |it| it.0.debit)),
+        url: match payer == payee {
+            // Another than a transaction's `account` can pay the leg with its id.
+            true => format!("/v1/payments/{}", kept.id),
+            false => url_of(kept.id, first.map_or(payer, |it| it.0.debit)),
+        },
     }))
 }
 
@@ -136,11 +141,19 @@ async fn find(caller: &Caller, party: Party, kind: Kind) -> Result<AccountId, Pr
 }
 
 async fn issuer_of(caller: &Caller, account: AccountId, side: Side) -> Result<AccountId, Problem> {
+    let asset = asset_of(caller, account, side.field()).await?;
+    Ok(caller.client().issuer_of(account, asset))
+}
+
+pub(super) async fn asset_of(
+    caller: &Caller,
+    account: AccountId,
+    field: &str,
+) -> Result<AssetId, Problem> {
     let client = caller.client();
     let asset = match account.class() {
         AccountClass::Hf => client.payable_merchant(account).await?.map(|it| it.asset),
         _ => client.account(account).await?.map(|it| it.value.asset),
     };
-    let unknown = || Code::UnknownAccount.because("there is no such account").at(side.field());
-    Ok(client.issuer_of(account, asset.ok_or_else(unknown)?))
+    asset.ok_or_else(|| Code::UnknownAccount.because("there is no such account").at(field))
 }

@@ -24,7 +24,7 @@ use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::accounts::Account;
 use crate::accounts::parties::AccountType;
-use crate::payments::hold::Hold;
+use crate::payments::hold::{Hold, HoldEscrow};
 use crate::payments::money::checked_text;
 use crate::payments::payment::{OtherLeg, Payment};
 use crate::payments::submit::{Identity, Submission};
@@ -55,6 +55,7 @@ pub struct NewHold {
     /// After this time, what is left is released. The operator sets the limit: by default 31 days.
     #[schema(minimum = 1, maximum = 4294967295_u32)]
     seconds: u64,
+    escrow: Option<HoldEscrow>,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 1000)]
@@ -97,14 +98,18 @@ pub struct NewCapture {
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     document: Option<DocumentFingerprint>,
     #[schema(value_type = Option<String>, format = "uuid")]
-    id: Option<PaymentId>,
+    pub id: Option<PaymentId>,
+    /// For an escrow: the signatures of its keys.
+    approval: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewVoid {
     #[schema(value_type = Option<String>, format = "uuid")]
-    id: Option<PaymentId>,
+    pub id: Option<PaymentId>,
+    /// For an escrow: the signatures of its keys.
+    approval: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -175,7 +180,11 @@ impl NewHold {
         let payee = caller.merchant(self.payee.0).await.map_err(|it| it.at("payee"))?;
         let draft = PaymentDraft::between(payer, payee, self.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
-        let hold = Request::hold(&draft, Duration::from_secs(self.seconds));
+        let duration = Duration::from_secs(self.seconds);
+        let hold = match self.escrow {
+            Some(escrow) => Request::escrow(&draft, duration, escrow.checked()?),
+            None => Request::hold(&draft, duration),
+        };
         Submission::new(hold, self.currency, identity)
             .with_document(self.document)
             .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
@@ -218,20 +227,12 @@ pub async fn capture_hold(
     caller: Caller,
     Segment(id): Segment<PaymentId>,
     Query(query): Query<OfCustomer>,
-    KeyHeader(key): KeyHeader,
+    key: KeyHeader,
     body: JsonBody,
 ) -> Result<Response, Problem> {
     caller.require(Scope::Pay)?;
-    let request: NewCapture = body.object()?;
-    let identity = Identity::new(request.id, key)?;
-    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
-    check_currency(&caller, request.currency, hold.asset).await?;
-    let legs = request.legs.unwrap_or_default();
-    let capture = checked_capture(&caller, &hold, request.amount, legs).await?;
-    let legs: Vec<_> = capture.legs().skip(1).collect();
-    let capture = Submission::new(capture, request.currency, identity)
-        .with_document(request.document)
-        .with_texts(None, request.description.as_ref(), request.metadata.as_ref());
+    let capture = body.object::<NewCapture>()?.prepare(&caller, id, query, key).await?;
+    let legs: Vec<_> = capture.request().legs().skip(1).collect();
     let paid = capture.send(&caller).await?;
     // A repetition has the id of the first request.
     let shown = (1..).zip(&legs).map(|(number, leg)| OtherLeg {
@@ -241,6 +242,28 @@ pub async fn capture_hold(
     });
     let other_legs = (!legs.is_empty()).then(|| shown.collect());
     Ok(Payment { other_legs, ..paid }.submitted())
+}
+
+impl NewCapture {
+    pub async fn prepare(
+        self,
+        caller: &Caller,
+        hold: PaymentId,
+        query: OfCustomer,
+        key: KeyHeader,
+    ) -> Result<Submission, Problem> {
+        caller.require(Scope::Pay)?;
+        let identity = Identity::new(self.id, key.0)?;
+        let customer = optional_customer(caller, query.customer).await?;
+        let hold = held_payment(caller, hold, customer).await?;
+        check_currency(caller, self.currency, hold.asset).await?;
+        let legs = self.legs.unwrap_or_default();
+        let capture = checked_capture(caller, &hold, self.amount, legs).await?;
+        Submission::new(capture, self.currency, identity)
+            .with_document(self.document)
+            .with_texts(None, self.description.as_ref(), self.metadata.as_ref())
+            .approved(self.approval.as_ref())
+    }
 }
 
 async fn checked_capture(
@@ -267,7 +290,7 @@ async fn checked_capture(
 
 /// Release the rest of a hold
 ///
-/// It needs no body. Scope `pay`.
+/// It needs no body, unless the hold is in escrow. Scope `pay`.
 #[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = Option<NewVoid>, responses(
     (status = 201, body = Payment, description = "The status is `voided`. `void_of` is the hold, `amount` its full amount, and `released` what it had left."),
 ))]
@@ -275,13 +298,29 @@ pub async fn void_hold(
     caller: Caller,
     Segment(id): Segment<PaymentId>,
     Query(query): Query<OfCustomer>,
-    KeyHeader(key): KeyHeader,
+    key: KeyHeader,
     OptionalBody(body): OptionalBody,
 ) -> Result<Response, Problem> {
     caller.require(Scope::Pay)?;
-    let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
-    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
-    Ok(send(&caller, Request::void(&hold), identity).await?.submitted())
+    let void = body.object::<NewVoid>()?.prepare(&caller, id, query, key).await?;
+    Ok(void.send(&caller).await?.submitted())
+}
+
+impl NewVoid {
+    pub async fn prepare(
+        self,
+        caller: &Caller,
+        hold: PaymentId,
+        query: OfCustomer,
+        key: KeyHeader,
+    ) -> Result<Submission, Problem> {
+        caller.require(Scope::Pay)?;
+        let identity = Identity::new(self.id, key.0)?;
+        let customer = optional_customer(caller, query.customer).await?;
+        let hold = held_payment(caller, hold, customer).await?;
+        let currency = caller.currency(hold.asset).await?;
+        Submission::new(Request::void(&hold), currency, identity).approved(self.approval.as_ref())
+    }
 }
 
 impl Caller {

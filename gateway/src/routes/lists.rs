@@ -22,6 +22,7 @@ use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::accounts::Account;
 use crate::limits::{PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
+use crate::payments::hold::{escrow_fields, read_escrows};
 use crate::payments::index::{self, IndexCoverage};
 use crate::payments::payment::Payment;
 use crate::problem::Problem;
@@ -233,8 +234,11 @@ async fn pending_of(
 
 async fn shown(caller: &Caller, entries: &[Entry]) -> Result<Vec<Payment>, Problem> {
     let mut data = Vec::with_capacity(entries.len());
-    for entry in entries {
-        data.push(index::shown(entry, caller.currency(entry.payment.asset).await?));
+    let escrows = read_escrows(&caller.client(), entries).await;
+    for (entry, escrow) in entries.iter().zip(escrows) {
+        let mut shown = index::shown(entry, caller.currency(entry.payment.asset).await?);
+        (shown.escrow, shown.escrow_missing) = escrow_fields(escrow);
+        data.push(shown);
     }
     Ok(data)
 }

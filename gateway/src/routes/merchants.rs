@@ -104,7 +104,7 @@ pub struct Merchant {
     #[schema(inline)]
     blocks: Blocks,
     /// What is settled: `received` − `refunded` − `paid_out` + `paid_in`. It is `available` + `float`,
-    /// unless a regulator has blocked money.
+    /// unless it has a `debt` or a regulator has blocked money.
     #[schema(value_type = String)]
     balance: Balance,
     /// What can be withdrawn or transferred now, unless the merchant is frozen.

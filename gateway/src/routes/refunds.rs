@@ -232,8 +232,10 @@ impl NewRefund {
 }
 
 /// A caller's missing value must not refund everything.
-fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Amount>, D::Error> {
-    Amount::deserialize(deserializer).map(Some)
+pub(super) fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(deserializer).map(Some)
 }
 
 /// `None` for a payment that is no leg of a split.

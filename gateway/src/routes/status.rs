@@ -20,6 +20,7 @@ use crate::accounts::Account;
 use crate::accounts::parties::{AccountType, Kind, Party, Side};
 use crate::features::compliance::policies::PaymentPolicies;
 use crate::features::exchange::routes::exchanges::amount_refunded;
+use crate::payments::hold::escrow_fields;
 use crate::payments::index::{self, IndexCoverage};
 use crate::payments::payment::{Payment, may_be_void};
 use crate::problem::Problem;
@@ -40,7 +41,20 @@ pub struct OfPayer {
 }
 
 impl OfPayer {
-    async fn find(self, caller: &Caller) -> Result<Option<AccountId>, Problem> {
+    pub(super) const fn id(payer: AccountId) -> Self {
+        Self { payer: Some(Parsed(Account::Id(payer))), payer_type: None }
+    }
+
+    pub(super) async fn find(self, caller: &Caller) -> Result<Option<AccountId>, Problem> {
+        // A merchant's key does not learn which names exist.
+        if matches!(self.payer, Some(Parsed(Account::Name(_)))) {
+            caller.require(Scope::Read)?;
+        }
+        self.resolve(caller).await
+    }
+
+    /// As [`Self::find`], for a caller whose rights are checked.
+    pub(super) async fn resolve(self, caller: &Caller) -> Result<Option<AccountId>, Problem> {
         let account = match self.payer {
             None => return Ok(None),
             Some(Parsed(Account::Id(id))) => {
@@ -48,8 +62,6 @@ impl OfPayer {
             }
             Some(Parsed(name)) => Some(name),
         };
-        // A merchant's key does not learn which names exist.
-        caller.require(Scope::Read)?;
         let payer = Party { side: Side::Payer, account, sent_type: self.payer_type };
         payer.find(caller, Kind::Transfer).await
     }
@@ -100,6 +112,9 @@ pub async fn get_payment(
     let time = PresentPayment::time_of(&client, &payment, &at.receipt, at.time).await?;
     let mut shown = Payment::recorded(&payment, currency, &at.receipt, time);
     if at.receipt.code == OutcomeCode::Held {
+        let escrows = Box::pin(client.escrows(at.chain, &[at.position])).await;
+        let escrow = escrows.map(|mut all| all.pop().flatten());
+        (shown.escrow, shown.escrow_missing) = escrow_fields(escrow);
         shown = match with_state(&caller, &caller.api.index(), shown).await {
             Ok(hold) => hold,
             Err(error) => return Err(lookup_problem(&caller, Code::NotFound, error, None).await),
@@ -123,6 +138,15 @@ pub async fn get_payment(
     let rule = caller.rule_of(&payment, at.chain, &at.receipt).await;
     shown.rule = rule.map(|it| Box::new(it.into()));
     shown.is_foreign = client.is_foreign(&payment, &at.receipt).then_some(true);
+    let place = [(at.chain, at.position, at.receipt.link())];
+    if let Some(role) = Box::pin(client.leg_roles(&place)).await?.pop().flatten() {
+        shown = shown.with_role(role);
+        // The payee's institution sends a leg on a hold.
+        if shown.capture_of.is_some() {
+            let is_foreign = payment.credit.institution() != client.institution();
+            shown.is_foreign = is_foreign.then_some(true);
+        }
+    }
     caller.fill(vec![&mut shown]).await;
     Ok(Json(shown))
 }

@@ -1,6 +1,6 @@
 //! The checks of a caller's rights and limits.
 
-use tributary_client::{AccountId, Amount, AssetCode, Purpose, Request};
+use tributary_client::{AccountClass, AccountId, Amount, AssetCode, Funding, Purpose, Request};
 
 use super::{Caller, not_its_merchant};
 use crate::access::api_keys::{AmountLimits, Rights, Scope};
@@ -43,8 +43,24 @@ impl Caller {
         self.refunding_merchant().is_ok_and(|only| only.is_none_or(|it| it == merchant))
     }
 
-    /// Checks the API key's merchant restriction and amount limits. The route checks the scope. `currency`
-    /// is that of the request's record. For an exchange, the first payer's amount counts.
+    /// Checks the scopes for one leg of a transaction or reversal.
+    pub(crate) fn require_for_leg(
+        &self,
+        payer: AccountClass,
+        payee: AccountClass,
+        on_credit: bool,
+    ) -> Result<(), Problem> {
+        self.require(match (payer, payee) {
+            (_, AccountClass::Issuer) => Scope::Deposit,
+            (AccountClass::Hf, _) => Scope::Refund,
+            _ => Scope::Pay,
+        })?;
+        if on_credit { self.require(Scope::Credit) } else { Ok(()) }
+    }
+
+    /// Checks the API key's merchant restriction and amount limits, and the scopes of a transaction. For
+    /// other requests, the route checks the scope. `currency` is that of the request's record. For an
+    /// exchange, the first payer's amount counts.
     pub fn may_send(&self, request: &Request, currency: AssetCode) -> Result<(), Problem> {
         let (payment, purpose) = (request.sent(), &request.terms().purpose);
         let is_own_refund = || {
@@ -54,6 +70,15 @@ impl Caller {
         };
         if self.key().rights.merchant().is_some() && !is_own_refund() {
             return Err(not_its_merchant());
+        }
+        if let Some(transaction) = purpose.transaction() {
+            let mut sum = 0;
+            for leg in &transaction.legs {
+                let on_credit = leg.funding == Funding::Credit;
+                self.require_for_leg(leg.payer.class(), leg.payee.class(), on_credit)?;
+                sum = leg.amount.get().saturating_add(sum);
+            }
+            return self.check_amount(Amount::new(sum), currency);
         }
         // A void repeats the hold's amount, and moves nothing.
         if self.key().limits.is_empty() || matches!(purpose, Purpose::Void(_)) {

@@ -93,8 +93,7 @@ impl Submission {
         reads_fees: bool,
     ) -> Concluded {
         let own = self.payment().id;
-        // Fees are decided at a hold, and not at its capture or void.
-        let reads_fees = reads_fees && self.purpose().named_hold().is_none();
+        let reads_fees = reads_fees && self.has_own_fees();
         let fees = |id, chain| async move {
             let payment = tributary_client::Payment { id, ..*self.payment() };
             if reads_fees {
@@ -149,6 +148,11 @@ impl Submission {
         Concluded { index, execution, result }
     }
 
+    /// Fees are decided at a hold, and not at its capture or void. A transaction's are read with its legs.
+    fn has_own_fees(&self) -> bool {
+        self.purpose().named_hold().is_none() && self.purpose().transaction().is_none()
+    }
+
     /// The problem, with as much of its cause as the caller may learn.
     async fn refusal(&self, caller: &Caller, error: PayError) -> Problem {
         use OutcomeCode::{ApprovalMissing, CreditAccountFrozen, PolicyRefused};
@@ -172,6 +176,11 @@ impl Submission {
                 // The SDK's reason can name the policy rule, which this caller may not see.
                 receipt.code.reason().clone_into(&mut problem.0.detail);
             }
+        }
+        if self.purpose().named_hold().is_some() && problem.is(ApprovalMissing) {
+            let detail = "the hold is in escrow: it needs the signatures of its keys, and a capture \
+                          needs its document if it names one. A dry run tells what to sign";
+            detail.clone_into(&mut problem.0.detail);
         }
         if let Some(hold) = self.purpose().named_hold()
             && problem.is(OutcomeCode::HoldNotOpen)
@@ -201,6 +210,7 @@ impl Submission {
         let can_cross =
             payment.kind == PaymentKind::Transfer || self.purpose().exchange().is_some();
         if !can_cross
+            || !self.has_own_fees()
             || !code.is_refused()
             || matches!(code, OutcomeCode::InsufficientFunds | OutcomeCode::RegistryConflict)
         {
@@ -226,7 +236,11 @@ impl Submission {
         let (shown, payment) =
             (self.shown(id, outcome), tributary_client::Payment { id, ..*self.payment() });
         Ok(match *self.purpose() {
-            Purpose::Hold { .. } => shown.with_hold(&client.hold_after(&payment, outcome).await?),
+            Purpose::Hold { .. } | Purpose::Escrow(_) => {
+                let hold = client.hold_after(&payment, outcome).await?;
+                let escrow = self.purpose().escrow().map(|it| Box::new(it.clone().into()));
+                Payment { escrow, ..shown.with_hold(&hold) }
+            }
             Purpose::Void(hold) => {
                 let released = Some(client.released(&payment, outcome).await?);
                 Payment { void_of: Some(hold), released, ..shown }
@@ -262,7 +276,7 @@ impl Submission {
     /// Names the field of the request that has caused a refusal.
     fn with_field(&self, problem: Problem, code: OutcomeCode) -> Problem {
         match (code, self.purpose()) {
-            (OutcomeCode::PeriodTooLong, Purpose::Hold { .. }) => problem.at("seconds"),
+            (OutcomeCode::PeriodTooLong, Purpose::Hold { .. } | Purpose::Escrow(_)) => problem.at("seconds"),
             (OutcomeCode::FeeAboveMaximum, _) => problem.at("fee_max"),
             (OutcomeCode::ApprovalMissing, _) => problem.at("approval"),
             (OutcomeCode::OwnerSignatureInvalid, _)
@@ -293,10 +307,15 @@ impl Submission {
         shown
     }
 
-    /// Adds the status URL. It prefers the idempotency key, because each retry can have a new id.
     pub(super) fn with_url(&self, mut problem: Problem) -> Problem {
+        problem.0.url = Some(self.url());
+        problem
+    }
+
+    /// The status URL. It prefers the idempotency key, because each retry can have a new id.
+    pub fn url(&self) -> String {
         let tributary_client::Payment { id, debit, .. } = *self.payment();
-        problem.0.url = Some(match (&self.identity.key, self.purpose()) {
+        match (&self.identity.key, self.purpose()) {
             (Some(Text(key)), _) => {
                 let key: String = form_urlencoded::byte_serialize(key.as_bytes()).collect();
                 let (payer, payee) = self.request.terms().parties(self.payment());
@@ -306,8 +325,7 @@ impl Submission {
                 format!("/v1/holds/{hold}?customer={debit}")
             }
             (None, _) => url_of(id, debit),
-        });
-        problem
+        }
     }
 }
 

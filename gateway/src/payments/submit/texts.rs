@@ -4,7 +4,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{timeout, timeout_at};
 use tributary_database::Error;
 use tributary_database::texts::{Commit, Description, Execution, Metadata, Texts, inline_text};
-use tributary_reports::texts::{READ_TIME_MAX, SentTexts, has_executed};
+use tributary_reports::texts::{READ_TIME_MAX, SentTexts, request_has_executed};
 
 use super::Submission;
 use crate::access::caller::Caller;
@@ -39,7 +39,7 @@ impl Submission {
     }
 
     pub(super) fn attachment(&self) -> Option<&SentTexts> {
-        self.texts.as_deref().filter(|it| it.has_attachment())
+        self.texts.as_deref().filter(|it| it.is_attached(&self.request))
     }
 }
 
@@ -67,7 +67,7 @@ async fn attach(all: &[Submission], caller: &Caller, in_flight: usize) -> Result
         let Some(texts) = it.attachment() else { continue };
         checks.push(async move {
             let is_late =
-                it.identity.id.is_some() && Box::pin(has_executed(client, it.payment())).await?;
+                it.identity.id.is_some() && Box::pin(request_has_executed(client, &it.request)).await?;
             Ok::<_, Problem>((!is_late).then(|| texts.before(&it.request)))
         });
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tributary_client::compliance::NamedRule;
 use tributary_client::{
-    AccountId, AskError, ChainId, Client, HistoryEntry, Payment, PaymentKind, Position, Receipt,
+    AccountId, AskError, ChainId, Client, Link, HistoryEntry, Payment, PaymentKind, Position, Receipt,
     TimeMs,
 };
 use tributary_reports::is_returned_leg;
@@ -71,7 +71,9 @@ impl Caller {
     ) -> PaidFees {
         let has_left = payment.kind == PaymentKind::Transfer || is_returned_leg(payment, receipt);
         let is_refused = receipt.code.is_refused() && !has_left;
-        if is_refused || receipt.is_added_leg(payment.id) {
+        // The fees under a transaction's id can be another payer's.
+        let is_leg = matches!(receipt.link(), Some(Link::PartOf(_) | Link::ReversalIn(_)));
+        if is_refused || is_leg || receipt.is_added_leg(payment.id) {
             return PaidFees::default();
         }
         self.fees_of(payment, Some(chain)).await
