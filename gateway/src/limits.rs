@@ -90,7 +90,9 @@ pub const NAMES_MAX: usize = 3_000_000;
 /// While other names are being looked up, a missing name waits this long for more.
 pub const NAME_JOIN_TIME: Duration = Duration::from_millis(5);
 
-/// Streams of events, and statements, that are being sent.
+/// Of reading an account's history for a past balance.
+pub const BALANCE_TIME_MAX: Duration = Duration::from_secs(60);
+/// Streams of events and statements that are being sent, and past balances that are being read.
 pub const LONG_REPLIES_MAX: usize = 2_048;
 /// Web pages that are being made.
 pub const PAGES_MAX: usize = 256;

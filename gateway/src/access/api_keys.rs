@@ -7,6 +7,7 @@
 mod files;
 mod rights;
 mod store;
+mod stored;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,7 +29,7 @@ const ID_BYTES: usize = 6;
 
 /// The content of a key's row, and of its file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(remote = "Self", deny_unknown_fields)]
 pub struct ApiKey {
     /// The first part of the key, which is no secret.
     pub id: String,

@@ -113,7 +113,8 @@ pub struct Headers {
 
 /// Make one payment, or up to 8,192
 ///
-/// Scope `pay` if a customer pays, `refund` if a merchant pays, and `admin` if money enters or leaves.
+/// Scope `pay` if a customer pays, `refund` if a merchant pays, `deposit` for an `issue`, and `admin`
+/// for a `redeem`.
 #[utoipa::path(post, path = "/v1/payments", tag = "payments", params(Headers), request_body = NewPayments, responses(
     (status = 201, body = Payment, description = "Paid, exactly once."),
     (status = 202, body = Payment, description = "Pending. It can still be refused; `url` tells."),
@@ -273,7 +274,8 @@ impl NewPayment {
 
 fn scope(kind: Kind, payer: Party) -> Scope {
     match kind {
-        Kind::Issue | Kind::Redeem => Scope::Admin,
+        Kind::Issue => Scope::Deposit,
+        Kind::Redeem => Scope::Admin,
         Kind::Payout => Scope::Refund,
         Kind::Transfer if payer.is_merchant() => Scope::Refund,
         Kind::Transfer | Kind::Payment => Scope::Pay,

@@ -1,19 +1,23 @@
-//! The statements of merchants and customers, in the files of `tributary merchants statement`.
+//! The statements of merchants and customers, in the files of `tributary merchants statement`, and
+//! their balances at a past time.
 
+use axum::Json;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream;
-use serde::Deserialize;
-use tributary_client::{AccountId, StatementError};
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use tributary_client::{AccountId, AssetCode, Balance, StatementError, TimeMs};
 use tributary_reports::Labels;
 use tributary_reports::statement::{self, StatementFile, WriteError};
 use tributary_reports::times::{DayOrTime, Zone};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::access::api_keys::Scope;
-use crate::access::caller::Caller;
+use crate::access::caller::{Caller, not_its_merchant};
 use crate::accounts::{Account, in_path, no_such_account};
+use crate::limits::BALANCE_TIME_MAX;
 use crate::problem::catalogue::Code;
 use crate::problem::{Problem, unanswered};
 use crate::server::input::{Parsed, Query, Segment};
@@ -122,6 +126,106 @@ async fn download(
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"statement.{ending}\"")),
     ];
     Ok((headers, Body::from_stream(parts)).into_response())
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct BalanceQuery {
+    /// A past day, which is included, or a past time, which is not.
+    #[param(value_type = String, example = "2020-03-31")]
+    at: Parsed<DayOrTime>,
+    /// The time zone of that day and of the reply's time, such as `Europe/Berlin`. The default is UTC.
+    #[param(value_type = Option<String>, nullable = false)]
+    time_zone: Option<Parsed<Zone>>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct PastBalance {
+    #[schema(value_type = String)]
+    account: AccountId,
+    #[schema(value_type = String)]
+    currency: AssetCode,
+    /// Everything before this time counts.
+    at: String,
+    /// In minor units, with held and blocked money and the float. The debt is not subtracted.
+    #[schema(value_type = String)]
+    balance: Balance,
+    /// What the account owed at that time. With more than 32 write-offs, it is `null` up to the
+    /// oldest of the last 32.
+    #[schema(value_type = Option<String>, required = true)]
+    debt: Option<Balance>,
+}
+
+/// Read a merchant's past balance
+///
+/// The closing balance of a statement that ends at `at`. Scope `read`, or the merchant's key.
+#[utoipa::path(get, path = "/v1/merchants/{merchant}/balance", tag = "accounts", params(
+    ("merchant" = String, Path, description = "A name or an id.", example = "m1"), BalanceQuery,
+), responses(
+    (status = 200, body = PastBalance, description = "Balance and debt at that time."),
+))]
+pub async fn get_merchant_balance(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    Query(query): Query<BalanceQuery>,
+) -> Result<Json<PastBalance>, Problem> {
+    let merchant = caller.readable_merchant(merchant).await.map_err(in_path)?;
+    past_balance(&caller, merchant, query).await
+}
+
+/// Read a customer's past balance
+///
+/// The closing balance of a statement that ends at `at`. Scope `read`.
+#[utoipa::path(get, path = "/v1/customers/{customer}/balance", tag = "accounts", params(
+    ("customer" = String, Path, description = "A name or an id.", example = "c1"), BalanceQuery,
+), responses(
+    (status = 200, body = PastBalance, description = "Balance and debt at that time."),
+))]
+pub async fn get_customer_balance(
+    caller: Caller,
+    Segment(customer): Segment<Account>,
+    Query(query): Query<BalanceQuery>,
+) -> Result<Json<PastBalance>, Problem> {
+    caller.require(Scope::Read)?;
+    let customer = caller.customer(customer).await.map_err(in_path)?;
+    past_balance(&caller, customer, query).await
+}
+
+async fn past_balance(
+    caller: &Caller,
+    account: AccountId,
+    query: BalanceQuery,
+) -> Result<Json<PastBalance>, Problem> {
+    let zone = query.time_zone.map(|it| it.0).unwrap_or_default();
+    let at = zone.past_end(query.at.0).map_err(|it| Code::InvalidRequest.because(it).at("at"))?;
+    let tributary_client::PastBalance { asset, balance, debt, .. } =
+        caller.balance_at(account, at).await?;
+    let currency = caller.currency(asset).await?;
+    Ok(Json(PastBalance { account, currency, at: zone.iso(at), balance, debt }))
+}
+
+impl Caller {
+    /// Balance and debt after all blocks before `at`. A merchant's key reads only its own.
+    pub async fn balance_at(
+        &self,
+        account: AccountId,
+        at: TimeMs,
+    ) -> Result<tributary_client::PastBalance, Problem> {
+        if self.only_merchant()?.is_some_and(|own| own != account) {
+            return Err(not_its_merchant());
+        }
+        let (_place, client) = (self.long_reply()?, self.client());
+        let read = timeout(BALANCE_TIME_MAX, Box::pin(client.balance_at(account, at))).await;
+        let read = read.map_err(|_| {
+            Code::NoAnswer.because(format!(
+                "the account's history was not read within {} s: retry, or use `tributary \
+                 customers balance` or `tributary merchants balance`, which have no such limit",
+                BALANCE_TIME_MAX.as_secs()
+            ))
+        })?;
+        read.map_err(|error| problem(error.into()))?.ok_or_else(no_such_account)
+    }
 }
 
 fn problem(error: WriteError) -> Problem {

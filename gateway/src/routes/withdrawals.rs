@@ -137,7 +137,7 @@ struct WithdrawalList {
 /// Request a withdrawal
 ///
 /// The money leaves the account at once. It needs an idempotency key, which holds for the account
-/// for at least 400 days. Scope `admin`.
+/// for at least 400 days. Scope `withdraw`.
 #[utoipa::path(post, path = "/v1/withdrawals", tag = "withdrawals", params(Headers), request_body = NewWithdrawal, responses(
     (status = 201, body = Withdrawal, description = "Booked, exactly once. A repetition has the present state."),
 ))]
@@ -229,7 +229,7 @@ async fn get_withdrawal(
 ///
 /// Do so before the bank gets the order. After `replayed: true`, first ask the bank whether it has one.
 /// A frozen or blocked account gets no new mark without `already_sent`.
-/// It is safe to repeat, and needs no key. Scope `admin`.
+/// It is safe to repeat, and needs no key. Scope `withdraw`.
 #[utoipa::path(post, path = "/v1/withdrawals/{id}/sent", tag = "withdrawals", params(("id" = String, Path)), request_body = Option<BankTransfer>, responses(
     (status = 200, body = Withdrawal, description = "The ledger has its `redeem`, and no return."),
 ))]
@@ -258,7 +258,7 @@ struct ReturnQuery {
 
 /// Return a withdrawal to its account
 ///
-/// It is safe to repeat, and needs no key. After a refusal, a repetition tries again. Scope `admin`.
+/// It is safe to repeat, and needs no key. After a refusal, a repetition tries again. Scope `withdraw`.
 #[utoipa::path(post, path = "/v1/withdrawals/{id}/return", tag = "withdrawals", params(("id" = String, Path), ReturnQuery), request_body = Option<Annotation>, responses(
     (status = 200, body = Withdrawal, description = "Returned, exactly once."),
 ))]
@@ -277,7 +277,7 @@ async fn return_withdrawal(
 
 /// Book again what a restore has lost of a withdrawal
 ///
-/// It is safe to repeat, and needs no key. After a refusal, a repetition tries again. Scope `admin`.
+/// It is safe to repeat, and needs no key. After a refusal, a repetition tries again. Scope `withdraw`.
 #[utoipa::path(post, path = "/v1/withdrawals/{id}/rebook", tag = "withdrawals", params(("id" = String, Path)), responses(
     (status = 200, body = Withdrawal, description = "The ledger lacks nothing of it."),
 ))]
@@ -297,7 +297,7 @@ impl NewWithdrawal {
         caller: &Caller,
         KeyHeader(key): KeyHeader,
     ) -> Result<(WithdrawalRequest, Option<Submission>), Problem> {
-        caller.require(Scope::Admin)?;
+        caller.require(Scope::Withdraw)?;
         let rule = "send the header `Idempotency-Key`: a withdrawal's id follows from it";
         let key = key.ok_or_else(|| Code::IdempotencyMissing.because(rule))?;
         let account = match (&self.customer, &self.merchant) {

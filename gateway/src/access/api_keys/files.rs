@@ -10,6 +10,7 @@ use std::time::SystemTime;
 use anyhow::{Context as _, Result, ensure};
 use tributary_files::{PUBLIC_MODE, sync_directory};
 
+use super::stored::LATER_SCOPES;
 use super::{ApiKey, Rights, Scope, is_id};
 
 const PLAIN: &str = "json";
@@ -41,7 +42,7 @@ impl KeyFiles {
     pub fn write(&self, key: &ApiKey) -> Result<()> {
         let is_limited = !key.limits.is_empty()
             || matches!(key.rights, Rights::RefundingMerchant(_))
-            || key.rights.scopes().contains(&Scope::Accounts);
+            || key.rights.scopes().iter().any(|it| *it == Scope::Accounts || LATER_SCOPES.contains(it));
         let path = self.path(&key.id, if is_limited { LIMITED } else { PLAIN });
         let write = || -> io::Result<()> {
             tributary_files::create_directory(&self.directory)?;

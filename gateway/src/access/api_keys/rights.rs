@@ -7,7 +7,8 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use tributary_client::{AccountId, Amount, AssetCode};
 
-/// A right of an institution's key. `Admin` includes `Accounts`, and no other includes another.
+/// A right of an institution's key. `Admin` includes `Accounts`, `Deposit` and `Withdraw`, and no
+/// other includes another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Scope {
@@ -30,6 +31,12 @@ pub enum Scope {
     Alerts,
     /// Sends messages to other institutions, and lets a webhook answer theirs.
     Messages,
+    /// Lets money enter: top-ups, and their reversals.
+    Deposit,
+    /// Requests, marks, returns and rebooks withdrawals.
+    Withdraw,
+    /// Sends legs on credit. With `Accounts`, it sets credit lines and writes debts off.
+    Credit,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,13 +78,18 @@ impl Rights {
     }
 
     pub(crate) fn can_send_money(&self) -> bool {
-        self.scopes().iter().any(|it| matches!(it, Scope::Pay | Scope::Refund | Scope::Admin))
+        use Scope::{Admin, Credit, Deposit, Pay, Refund, Withdraw};
+        !self.scopes().is_disjoint(&[Pay, Refund, Admin, Deposit, Withdraw, Credit].into())
     }
 }
 
 impl Scope {
-    /// All that payments and accounts need, so none of governing, settling and compliance.
+    /// All that payments and accounts need, so none of credit, governing, settling and compliance.
     pub const ALL: [Self; 4] = [Self::Pay, Self::Refund, Self::Read, Self::Admin];
+
+    pub(crate) const fn is_part_of_admin(self) -> bool {
+        matches!(self, Self::Accounts | Self::Deposit | Self::Withdraw)
+    }
 }
 
 impl fmt::Display for Scope {
@@ -93,6 +105,9 @@ impl fmt::Display for Scope {
             Self::Compliance => "compliance",
             Self::Alerts => "alerts",
             Self::Messages => "messages",
+            Self::Deposit => "deposit",
+            Self::Withdraw => "withdraw",
+            Self::Credit => "credit",
         })
     }
 }
@@ -110,10 +125,14 @@ impl FromStr for Scope {
                 Self::Compliance,
                 Self::Alerts,
                 Self::Messages,
+                Self::Deposit,
+                Self::Withdraw,
+                Self::Credit,
             ])
             .find(|scope| scope.to_string() == text);
         found.ok_or(
-            "the scopes are pay, refund, read, accounts, admin, govern, settle, compliance, alerts and messages",
+            "the scopes are pay, refund, read, accounts, deposit, withdraw, admin, credit, govern, \
+             settle, compliance, alerts and messages",
         )
     }
 }

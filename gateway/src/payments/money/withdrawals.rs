@@ -41,7 +41,7 @@ impl Caller {
         reference: Option<&str>,
         key: &str,
     ) -> Result<Withdrawal, Problem> {
-        self.require(Scope::Admin)?;
+        self.require(Scope::Withdraw)?;
         let id = WithdrawalId::new(account, &checked_text(key, "key")?.unquoted());
         let text = reference.map(|it| checked_text(it, "reference")).transpose()?;
         let reference = reference.map(reference_of).unwrap_or_default();
@@ -56,7 +56,7 @@ impl Caller {
         id: WithdrawalId,
         bank_reference: Option<&str>,
     ) -> Result<Withdrawal, Problem> {
-        self.require(Scope::Admin)?;
+        self.require(Scope::Withdraw)?;
         Ok(self.withdrawals_by(&self.client()).mark_sent(id, bank_reference).await?)
     }
 
@@ -65,7 +65,7 @@ impl Caller {
         id: WithdrawalId,
         bank_reference: Option<&str>,
     ) -> Result<Withdrawal, Problem> {
-        self.require(Scope::Admin)?;
+        self.require(Scope::Withdraw)?;
         Ok(self.withdrawals_by(&self.client()).mark_already_sent(id, bank_reference).await?)
     }
 
@@ -78,7 +78,7 @@ impl Caller {
     }
 
     pub async fn rebook_withdrawal(&self, id: WithdrawalId) -> Result<Withdrawal, Problem> {
-        self.require(Scope::Admin)?;
+        self.require(Scope::Withdraw)?;
         with_second_plan(|| async move {
             let step = self.withdrawals_by(&self.client()).plan_rebooking(id).await?;
             let advice = recall_advice(&step);
@@ -97,7 +97,7 @@ impl Caller {
         must_be_unsent: bool,
         texts: &Annotation,
     ) -> Result<Withdrawal, Problem> {
-        self.require(Scope::Admin)?;
+        self.require(Scope::Withdraw)?;
         // Planning already keeps it from being sent, so a limit must be checked before.
         if !self.key().limits.is_empty() {
             let found = self.withdrawals_by(&self.client()).get(id).await?;
