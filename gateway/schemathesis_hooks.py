@@ -12,8 +12,10 @@ import schemathesis
 
 RANDOM = random.Random(1)
 REAL = {"payer": "c1", "customer": "c1", "payee": "m1", "merchant": "m1", "currency": "GBP"}
+REAL |= {"lender": "m2", "at": "2020-03-31"}
+TYPED = {"account": {"customer": "c1"}, "payer": {"customer": "c1"}, "payee": {"merchant": "m1"}}
 # The ids that replies have shown, by the part of the path after /v1/.
-IDS = {"payments": [], "holds": [], "webhooks": [], "splits": [], "withdrawals": []}
+IDS = {"payments": [], "holds": [], "webhooks": [], "splits": [], "transactions": [], "withdrawals": []}
 MERCHANT_KEYS = []
 
 
@@ -39,7 +41,12 @@ def make_real(value):
         return
     for name in ["id", "owner_signature", "idempotency_key", "after", "cursor", "from", "to", "chain"]:
         value.pop(name, None)
-    value.update({name: real for name, real in REAL.items() if name in value})
+    for name in value:
+        # Transactions and credit lines give an account together with its type.
+        if name in TYPED and isinstance(value[name], dict):
+            value[name] = dict(TYPED[name])
+        elif name in REAL:
+            value[name] = REAL[name]
     if "amount" in value and RANDOM.random() < 0.8:
         value["amount"] = str(RANDOM.randrange(500))
     if "payment" in value and IDS["payments"]:

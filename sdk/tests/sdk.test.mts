@@ -1,6 +1,7 @@
 // The installed TypeScript SDK, with a real gateway. `cargo xtask sdks` runs it.
 
 import assert from "node:assert/strict";
+import { generateKeyPairSync, sign } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -214,6 +215,42 @@ test("holds, splits and refunds", async () => {
   assert.deepEqual(leg.other_legs, [{ id: legs[1]!.id, payee: other.id, amount: 10n }]);
   assert.equal((await api.dryRunRefund("e", { payment: paid.id })).payer_type, "merchant");
   assert.equal((await api.refund("e", { payment: paid.id, amount: 100n, currency })).refund_of, paid.id);
+});
+
+test("an escrow ends with the signatures of its dry runs", async () => {
+  const { currency, order, has } = await market("ts/escrow");
+  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
+  const key = publicKey.export({ type: "spki", format: "der" }).subarray(-32).toString("hex");
+  const approve = ({ approval_hash, approval_expires_ms }: sdk.DryRun) => {
+    const signature = sign(null, Buffer.from(approval_hash!, "hex"), privateKey).toString("hex");
+    return { approval: { expires_ms: approval_expires_ms!, signatures: [{ key, signature }] } };
+  };
+  const { id } = await api.hold("a", { ...order(800n), seconds: 600, escrow: { threshold: 1, keys: [key] } });
+  const part = { amount: 500n, currency };
+  await assert.rejects(api.capture("b", id, part), { code: "approval_missing" });
+  await api.capture("b", id, { ...part, ...approve(await api.dryRunCapture("b", id, part)) });
+  await api.void("c", id, {}, approve(await api.dryRunVoid("c", id)));
+  await has(9_500n);
+});
+
+test("a tip on credit is reversed once", async () => {
+  const { name, currency, has } = await market("ts/credit");
+  const [payer, payee] = [{ customer: name }, { merchant: name }];
+  await api.setCreditLine({ account: payer, lender: name, limit: 500n, currency });
+  const fare = { label: "fare", payer, payee, amount: 10_000n };
+  const ride = { account: payer, currency, legs: [fare, { ...fare, label: "tip", amount: 300n, credit: true }] };
+  assert.equal((await api.dryRunTransaction("a", ride)).refusal, undefined);
+  const { id, time } = await (await serve(loseReply, forward)).client.transact("a", ride);
+  const line = await api.writeOff({ account: payer, amount: 100n, written_off_before: 0n, currency });
+  assert.deepEqual([line.limit, line.debt, line.written_off], [500n, 200n, 100n]);
+  const tip = { legs: [{ label: "tip" }] };
+  assert.equal((await api.dryRunReversal("b", id, tip)).refusal, undefined);
+  await (await serve(loseReply, forward)).client.reverse("b", id, tip);
+  assert.deepEqual((await api.getTransaction(id)).legs.map((it) => it.amount_refunded), [0n, 300n]);
+  await has(100n);
+  const before = await api.getCustomerBalance(name, { at: time });
+  assert.deepEqual([before.balance, before.debt], [10_000n, 0n]);
+  assert.equal((await api.getMerchantBalance(name, { at: "2020-03-31" })).balance, 0n);
 });
 
 test("errors name the field and the first payment", async () => {

@@ -10,7 +10,7 @@ from contextlib import aclosing
 from test_sdk import API, API_KEY, Request, WithAccounts, api, fail
 from tributary_api import Client, NotAcceptedError, RefusedError, UnknownError, verify_webhook_batch
 from tributary_api.aio import AsyncClient
-from tributary_api.models import NewHold, NewWithdrawal
+from tributary_api.models import NewHold, NewReversal, NewTransaction, NewWithdrawal, TypedAccount
 
 
 class Marketplace(WithAccounts):
@@ -47,6 +47,33 @@ class Marketplace(WithAccounts):
         self.has(10_000)
         self.wait_for(lambda: [it["amount"] for it in api.get_refunds(paid)["data"]] == [72])
         self.assertEqual([it["state"] for it in api.holds({"merchant": name})], ["captured"])
+
+    def test_a_tip_on_credit_is_reversed_once(self) -> None:
+        ann, dan = TypedAccount(customer=self.name), TypedAccount(merchant=self.name)
+        api.set_credit_line({"account": ann, "lender": self.name, "limit": 500, "currency": "GBP"})
+        ride: NewTransaction = {
+            "account": ann,
+            "currency": "GBP",
+            "legs": [
+                {"label": "fare", "payer": ann, "payee": dan, "amount": 10_000},
+                {"label": "tip", "payer": ann, "payee": dan, "amount": 300, "credit": True},
+            ],
+        }
+        self.assertNotIn("refusal", api.dry_run_transaction("a", ride))
+        paid = self.through(Request.lose_reply, Request.forward).transact("a", ride)
+        line = self.through(Request.lose_reply, Request.forward).write_off(
+            {"account": ann, "amount": 100, "written_off_before": 0, "currency": "GBP"}
+        )
+        self.assertEqual((line["limit"], line["debt"], line["written_off"]), (500, 200, 100))
+        tip = NewReversal(legs=[{"label": "tip"}])
+        self.assertNotIn("refusal", api.dry_run_reversal("b", paid["id"], tip))
+        self.through(Request.lose_reply, Request.forward).reverse("b", paid["id"], tip)
+        legs = api.get_transaction(paid["id"])["legs"]
+        self.assertEqual([it["amount_refunded"] for it in legs], [0, 300])
+        self.has(100)
+        before = api.get_customer_balance(self.name, {"at": paid["time"]})
+        self.assertEqual((before["balance"], before["debt"]), (10_000, 0))
+        self.assertEqual(api.get_merchant_balance(self.name, {"at": "2020-03-31"})["balance"], 0)
 
     def test_a_withdrawal_returns_once(self) -> None:
         order = NewWithdrawal(customer=self.name, amount=70, currency="GBP")

@@ -227,7 +227,11 @@ class Market(WithAccounts):
         held = api.hold("a", hold)["id"]
         paid = api.capture("b", held, {"amount": 500, "currency": "GBP"})["id"]
         self.assertEqual(api.get_hold(held)["remaining"], 300)
-        void = api.void("c", held, {"customer": name})
+        too_much = api.dry_run_capture("c", held, {"amount": 301, "currency": "GBP"})
+        self.assertEqual(too_much["refusal"], "capture_exceeds_hold")
+        void_id = api.dry_run_void("c", held)["id"]
+        void = api.void("c", held, {"customer": name}, {"id": void_id})
+        self.assertEqual(void["id"], void_id)
         self.assertEqual((void["status"], void["void_of"], void["released"]), ("voided", held, 300))
         again = api.hold("a", hold)
         self.assertEqual((again["is_open"], again["remaining"]), (False, 0))

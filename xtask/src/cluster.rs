@@ -46,7 +46,7 @@ impl Cluster {
     pub fn start_gateway(&mut self, under: &[&str], options: &[&str]) -> Result<Gateway> {
         let mut create = self.command(
             &[],
-            "api keys create tests --scopes pay,refund,read,admin,settle,compliance,alerts,messages",
+            "api keys create tests --scopes pay,refund,read,admin,credit,settle,compliance,alerts,messages",
         );
         let key = command::read(&mut create)?.trim().to_owned();
         let log = self.folder.join("gateway.log");

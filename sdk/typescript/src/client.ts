@@ -67,6 +67,29 @@ export class Client {
     return this.#keyed(target("POST /v1/splits"), key, split);
   }
 
+  /** Books all legs in their order, or none. */
+  async transact(key: string, transaction: m.NewTransaction): Promise<m.Transaction> {
+    return this.#keyed(target("POST /v1/transactions"), key, transaction);
+  }
+
+  /** Without `legs`, the rest of every leg. Use another key than the transaction's. */
+  async reverse(key: string, id: string, reversal: m.NewReversal = {}, query?: m.CreateReversalQuery): Promise<m.Transaction> {
+    return this.#keyed(target("POST /v1/transactions/{id}/reversals", id, query), key, reversal);
+  }
+
+  async getTransaction(id: string, query?: m.GetTransactionQuery): Promise<m.Transaction> {
+    return this.#send(target("GET /v1/transactions/{id}", id, query));
+  }
+
+  async setCreditLine(line: m.NewCreditLine): Promise<m.CreditLine> {
+    return this.#send({ ...target("POST /v1/credit-lines"), body: structuredClone(line) });
+  }
+
+  /** It needs no key: with the same `written_off_before`, it takes effect once. */
+  async writeOff(writeOff: m.NewWriteOff): Promise<m.CreditLine> {
+    return this.#send({ ...target("POST /v1/credit-lines/write-offs"), body: structuredClone(writeOff) });
+  }
+
   /** The money is reserved, not paid. After a repetition, read `is_open`. */
   async hold(key: string, hold: m.NewHold): Promise<m.Payment> {
     return this.#move(target("POST /v1/holds"), key, hold);
@@ -77,8 +100,8 @@ export class Client {
   }
 
   /** `released` is what the hold had left. `amount` is the hold's full amount. */
-  async void(key: string, holdId: string, query?: m.VoidHoldQuery): Promise<m.Payment> {
-    return this.#move(target("POST /v1/holds/{id}/void", holdId, query), key, {});
+  async void(key: string, holdId: string, query?: m.VoidHoldQuery, body: m.NewVoid = {}): Promise<m.Payment> {
+    return this.#move(target("POST /v1/holds/{id}/void", holdId, query), key, body);
   }
 
   /** Moves nothing, and leaves the key unused. */
@@ -96,6 +119,23 @@ export class Client {
 
   async dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun> {
     return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
+  }
+
+  /** Gives the hash that an escrow's keys sign. So does `dryRunVoid`. */
+  async dryRunCapture(key: string, holdId: string, capture: m.NewCapture, query?: m.CaptureHoldQuery): Promise<m.DryRun> {
+    return this.#keyed(target("POST /v1/dry-runs/holds/{id}/captures", holdId, query), key, capture);
+  }
+
+  async dryRunVoid(key: string, holdId: string, query?: m.VoidHoldQuery): Promise<m.DryRun> {
+    return this.#keyed(target("POST /v1/dry-runs/holds/{id}/void", holdId, query), key, {});
+  }
+
+  async dryRunTransaction(key: string, transaction: m.NewTransaction): Promise<m.DryRun> {
+    return this.#keyed(target("POST /v1/dry-runs/transactions"), key, transaction);
+  }
+
+  async dryRunReversal(key: string, id: string, reversal: m.NewReversal = {}, query?: m.CreateReversalQuery): Promise<m.DryRun> {
+    return this.#keyed(target("POST /v1/dry-runs/transactions/{id}/reversals", id, query), key, reversal);
   }
 
   /** What dealers publish. Only a quote binds them. */
@@ -190,6 +230,16 @@ export class Client {
   /** The whole file. */
   async statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array> {
     return this.#file(target("GET /v1/merchants/{merchant}/statement", merchant, query));
+  }
+
+  /** Balance and debt at a past time. */
+  async getCustomerBalance(customer: string, query: m.GetCustomerBalanceQuery): Promise<m.PastBalance> {
+    return this.#send(target("GET /v1/customers/{customer}/balance", customer, query));
+  }
+
+  /** Balance and debt at a past time. */
+  async getMerchantBalance(merchant: string, query: m.GetMerchantBalanceQuery): Promise<m.PastBalance> {
+    return this.#send(target("GET /v1/merchants/{merchant}/balance", merchant, query));
   }
 
   /** What is left of all legs. It needs no key, and is not atomic: read `status`. */
