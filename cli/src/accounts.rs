@@ -1,5 +1,6 @@
 //! The commands for customers, merchants, assets and institutions.
 
+pub(crate) mod credit;
 pub(crate) mod currencies;
 mod manage;
 mod merchant;

@@ -8,6 +8,7 @@ use clap_complete::Shell;
 use tributary_client::EngineKind;
 use tributary_loadtest::Load;
 
+use crate::accounts::credit::CreditCommand;
 use crate::accounts::merchants::MerchantsCommand;
 use crate::accounts::names::display::NamesCommand;
 use crate::accounts::registry::{AssetsCommand, InstitutionsCommand};
@@ -56,6 +57,7 @@ use crate::payments::pay::PayArguments;
 use crate::payments::pay::hold::HoldCommand;
 use crate::payments::pay::refund::RefundArguments;
 use crate::payments::pay::split::SplitCommand;
+use crate::payments::pay::transaction::TransactionCommand;
 use crate::payments::pay::withdrawal::WithdrawalCommand;
 use crate::payments::payment::PaymentArguments;
 use crate::payments::signatures::SignArguments;
@@ -174,6 +176,12 @@ pub enum UserCommand {
     /// List, show or refund the legs of splits and captures.
     #[command(subcommand)]
     Splits(SplitCommand),
+    /// Book or reverse several payments, all or none.
+    #[command(subcommand)]
+    Transactions(TransactionCommand),
+    /// Set credit lines, and write off debts.
+    #[command(subcommand)]
+    Credit(CreditCommand),
     /// Request and track withdrawals to a bank.
     #[command(subcommand)]
     Withdrawals(WithdrawalCommand),
@@ -457,6 +465,7 @@ mod tests {
         // Names that look like verbs.
         ("merchant list", "merchants show list"),
         ("merchant show", "merchants show show"),
+        ("merchant balance", "merchants show balance"),
         ("merchant help", "merchants show help"),
         ("merchant close", "merchants show close"),
         ("merchant close close", "merchants close close"),

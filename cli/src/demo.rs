@@ -91,7 +91,8 @@ async fn stay_up(client: Client, root: &Path, signal: impl Future<Output = ()>) 
 /// Fills the pages, prints their addresses, and keeps the shops selling.
 async fn trade(client: &Client, root: &Path, keys: &ApiKeys, url: &str) -> Result<Infallible> {
     print_line!("Opening three shops, and making their first orders.")?;
-    let (_, key) = keys.create("demo", Rights::Scopes(Scope::ALL.into()))?;
+    let scopes = Scope::ALL.into_iter().chain([Scope::Credit]).collect();
+    let (_, key) = keys.create("demo", Rights::Scopes(scopes))?;
     let (shops, shop) = (Shops::open(client, Requests::new(url, &key)).await?, shops::NAMES[0]);
     let merchant = client.resolve_merchant(&shop.parse()?).await?;
     let (_, shop_key) = keys.create(shop, Rights::RefundingMerchant(merchant))?;

@@ -36,8 +36,8 @@ pub const TOPICS: [Topic; 8] = [
     },
     Topic {
         name: "money",
-        title: "Splits, imports, currencies and display names",
-        commands: &["splits", "import", "assets", "names"],
+        title: "Transactions, credit, splits, imports, currencies and names",
+        commands: &["transactions", "credit", "splits", "import", "assets", "names"],
     },
     Topic {
         name: "reporting",

@@ -38,7 +38,7 @@ use clap::error::ErrorKind;
 use tracing_subscriber::EnvFilter;
 
 use accounts::merchants::MerchantsCommand;
-use accounts::{merchants, names, registry, users};
+use accounts::{credit, merchants, names, registry, users};
 use admin::backup::BackupCommand;
 use admin::{backup, certificates, deploy, keys, machines, node, rules, run, shape, status, top};
 use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
@@ -181,14 +181,10 @@ fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserComma
     })
 }
 
-async fn execute(
-    cluster: Option<PathBuf>,
-    format: Format,
-    command: UserCommand,
-) -> Result<ExitCode> {
+async fn execute(cluster: Option<PathBuf>, format: Format, given: UserCommand) -> Result<ExitCode> {
     let root = || required(cluster.clone());
     let client = async || connect(&root()).await;
-    match command {
+    match given {
         UserCommand::Cluster(it) => cluster::run(it, cluster, format, required_dir).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Machines(it) => machines::run(&client().await?, &root(), it, format).await?,
@@ -213,6 +209,8 @@ async fn execute(
         UserCommand::Dealer(it) => dealer::run(&client().await?, &root(), it, format).await?,
         UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
         UserCommand::Splits(it) => return pay::split::run(&root(), &it, format).await,
+        UserCommand::Transactions(it) => return pay::transaction::run(&root(), &it, format).await,
+        UserCommand::Credit(it) => credit::run(&client().await?, &root(), it, format).await?,
         UserCommand::Withdrawals(it) => return pay::withdrawal::run(&root(), &it, format).await,
         UserCommand::Payments(it) => return payments(&root(), it, format).await,
         UserCommand::Screen(it) => return compliance::screen::run(root, &it, format).await,

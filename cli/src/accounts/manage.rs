@@ -29,6 +29,9 @@ pub enum AccountChange {
         /// Selects the placement rules for this purpose: see `placement list`.
         #[arg(long, value_name = "WORD")]
         purpose: Option<AccountName>,
+        /// Keep it on this customer's shard for good, so that one transaction can use both.
+        #[arg(long, value_name = "CUSTOMER", conflicts_with = "purpose")]
+        beside: Option<Name>,
     },
     #[command(flatten)]
     Status(StatusCommand),
@@ -111,14 +114,20 @@ pub async fn accounts(
 ) -> Result<()> {
     let reopens = matches!(command, AccountChange::Status(StatusCommand::Reopen { .. }));
     let Found { id, asset, label } = match command {
-        AccountChange::Open { account, owner, purpose } => {
+        AccountChange::Open { account, owner, purpose, beside } => {
             let (name, asset) =
                 (account.name.0, check_new(client, &account, AccountClass::User).await?);
             if let Some(purpose) = purpose {
                 crate::admin::shape::check_purpose(client, purpose).await?;
             }
             let user = NewUser { name, asset, owner, purpose };
-            let id = definite(client.admin().open_users(&[user]).await.remove(0))?;
+            let id = definite(match beside {
+                Some(other) => {
+                    let other = find_customer(client, root, &other).await?.id;
+                    client.admin().open_beside(user, other).await
+                }
+                None => client.admin().open_users(&[user]).await.remove(0),
+            })?;
             customers::remember(
                 client,
                 root,
@@ -219,7 +228,7 @@ pub async fn merchants(
     Ok(())
 }
 
-fn tell_of_orders(client: &Client, Blocked(orders): Blocked, asset: AssetId) {
+fn tell_of_orders(client: &Client, Blocked { orders, .. }: Blocked, asset: AssetId) {
     if orders.is_blocked {
         tell("A regulator's order still blocks the account, until it is lifted.");
     } else if !orders.amount.is_zero() {
@@ -227,7 +236,7 @@ fn tell_of_orders(client: &Client, Blocked(orders): Blocked, asset: AssetId) {
     }
 }
 
-/// A table names a regulator's block. Programs get only the three statuses.
+/// A table names a regulator's block and a debt. Programs get only the three statuses.
 pub fn status_cell(
     client: &Client,
     status: AccountStatus,
@@ -241,7 +250,7 @@ pub fn status_cell(
     }
 }
 
-const DONE: &str = "the change was made, but the account cannot be read";
+pub(super) const DONE: &str = "the change was made, but the account cannot be read";
 
 /// Checks that the name would stand for this account alone. Returns its asset.
 async fn check_new(client: &Client, account: &NewAccount, class: AccountClass) -> Result<AssetId> {

@@ -165,7 +165,7 @@ fn explain(client: &Client, name: &str, report: &MerchantReport, blocked: Blocke
         Vec::from(Term::of_totals(&MerchantTotals::of(merchant)).map(|it| it.line(money)));
     lines.push(("= balance", money(merchant.balance), ""));
     let when = match merchant.status {
-        _ if blocked.0.is_blocked => "until the regulator lifts its block",
+        _ if blocked.orders.is_blocked => "until the regulator lifts its block",
         AccountStatus::Frozen => "can be withdrawn once the merchant is reopened",
         _ => "can be withdrawn now",
     };

@@ -12,7 +12,7 @@ use tributary_reports::Blocked;
 
 use super::manage::{self, MerchantChange};
 use super::merchant::{self, MerchantArguments};
-use super::statement::{self, StatementArguments};
+use super::statement::{self, BalanceArguments, StatementArguments};
 use crate::accounts::names::profile::{self, UpdateArguments};
 use crate::accounts::names::{Name, PartyType, customers, find_merchant, labels};
 use crate::commands::currency;
@@ -55,6 +55,8 @@ pub enum MerchantsCommand {
     Show(MerchantArguments),
     /// Write a merchant's statement: opening balance, movements, closing balance.
     Statement(StatementArguments),
+    /// Show a merchant's balance and debt at a past time.
+    Balance(BalanceArguments),
     #[command(flatten)]
     Change(MerchantChange),
     /// Set a merchant's display name, description or metadata, or what it sees of customers.
@@ -91,6 +93,9 @@ pub async fn run(
     match command {
         MerchantsCommand::List(it) => list(client, root, &it, format).await,
         MerchantsCommand::Show(it) => merchant::run(client, root, &it, format).await,
+        MerchantsCommand::Balance(it) => {
+            statement::balance(client, root, &it, PartyType::Merchant, format).await
+        }
         MerchantsCommand::Statement(it) => {
             statement::run(client, root, &it, PartyType::Merchant, format).await
         }

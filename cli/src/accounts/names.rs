@@ -13,6 +13,6 @@ pub use find::{
     paying_customer,
 };
 pub use hurried::HurriedLabels;
-pub use party::{Party, PartyType, merchant_to_pay, tell_of_namesakes};
+pub use party::{Party, PartyType, find_party, merchant_to_pay, tell_of_namesakes};
 pub use tributary_import::rows::parse_currency;
 pub use tributary_reports::ISSUER;

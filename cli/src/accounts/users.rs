@@ -12,10 +12,10 @@ use tributary_reports::{Blocked, PaymentWords, PresentPayment, texts};
 
 use super::manage::{self, AccountChange};
 use super::signers::{self, SignersCommand};
-use super::statement::{self, StatementArguments};
+use super::statement::{self, BalanceArguments, StatementArguments};
 use crate::accounts::names::profile::{self, UpdateArguments};
 use crate::accounts::names::{Found, HurriedLabels, Name, PartyType, find_customer};
-use crate::commands::{currency, if_known, word};
+use crate::commands::{currency, if_known};
 use crate::features::compliance::levels::{self, LevelCommand};
 use crate::output::{Extended, Format, Rows, print, print_line};
 use crate::payments::payment_cells;
@@ -54,6 +54,8 @@ pub enum AccountsCommand {
     Show(AccountArguments),
     /// Write a customer's statement: opening balance, movements, closing balance.
     Statement(StatementArguments),
+    /// Show a customer's balance and debt at a past time.
+    Balance(BalanceArguments),
     #[command(flatten)]
     Change(AccountChange),
     /// Set a customer's display name, description or metadata.
@@ -96,6 +98,9 @@ pub async fn run(
             profile::erase(client, root, &find_customer(client, root, &name).await?).await
         }
         AccountsCommand::Show(it) => show(client, root, &it, format).await,
+        AccountsCommand::Balance(it) => {
+            statement::balance(client, root, &it, PartyType::Customer, format).await
+        }
         AccountsCommand::Statement(it) => {
             statement::run(client, root, &it, PartyType::Customer, format).await
         }
@@ -125,10 +130,11 @@ async fn show(
     let (lines, compliance) = levels::describe(client, &customer).await?.unzip();
     if format == Format::Table {
         profile::print_head(&profile)?;
-        print_line!("{name} ({id}), {}", word(blocked.status(account.status)))?;
+        print_line!("{name} ({id}), {}", blocked.describe(account.status, client, account.asset))?;
         let (balance, time) = (client.money(account.balance, account.asset), iso(found.time));
         print_line!("balance {balance} as of block {} of chain {chain}, {time}", found.height)?;
-        if let Some((held, available)) = funds.filter(|it| !it.0.is_zero() || !blocked.is_nothing())
+        if let Some((held, available)) =
+            funds.filter(|it| !it.0.is_zero() || blocked != Blocked::default())
         {
             let held = client.money(held, account.asset);
             print_line!("held {held}, available {}", client.money(available, account.asset))?;

@@ -23,6 +23,11 @@ const GOODS: [[&str; 3]; 3] = [
 /// The merchant that gets the fees.
 const PLATFORM: &str = "marketplace";
 const FEE_PERCENT: u64 = 8;
+const COURIER: &str = "courier";
+const DELIVERY_PENCE: u64 = 299;
+/// The merchant that pays a part of each delivered order.
+const PROMOTIONS: &str = "promotions";
+const PROMOTION_PENCE: u64 = 100;
 const CUSTOMERS: usize = 60;
 /// The first customers have no display name and buy nothing. They are there to try things with.
 const IDLE_CUSTOMERS: usize = 10;
@@ -55,9 +60,12 @@ struct Order {
 
 impl Shops {
     pub async fn open(client: &Client, api: Requests) -> Result<Self> {
-        api.post("merchants", json!({"name": PLATFORM, "currency": "GBP"})).await?;
-        for name in NAMES {
+        for name in [PLATFORM, COURIER].into_iter().chain(NAMES) {
             api.post("merchants", json!({"name": name, "currency": "GBP"})).await?;
+        }
+        let id = api.create("merchants", json!({"name": PROMOTIONS, "currency": "GBP"})).await?;
+        api.post("payments", top_up(&id)).await?;
+        for name in NAMES.into_iter().chain([PROMOTIONS]) {
             let float = json!({"float_target": "15000", "float_low_mark": "5000"});
             api.post(&format!("merchants/{name}/float"), float).await?;
         }
@@ -65,8 +73,7 @@ impl Shops {
         let open = async |first| {
             for number in (first..=CUSTOMERS).step_by(4) {
                 let id = api.create("customers", customer(number)).await?;
-                let money = json!({"kind": "issue", "payee": id, "amount": OPENING_PENCE, "currency": "GBP"});
-                api.post("payments", money).await?;
+                api.post("payments", top_up(&id)).await?;
             }
             anyhow::Ok(())
         };
@@ -107,6 +114,7 @@ impl Shops {
         match order.number % 10 {
             0 => self.sell_at_the_till(&order).await?,
             3 => self.reserve(&order).await?,
+            7 => self.deliver(&order).await?,
             _ => self.sell(&order).await?,
         }
         match order.number % ROUND_ORDERS {
@@ -128,7 +136,8 @@ impl Shops {
 
     async fn sell(&self, order: &Order) -> Result<()> {
         let legs = [leg(order.shop, order.pence - order.fee()), leg(PLATFORM, order.fee())];
-        let id = self.api.create("splits", order.request(json!({"legs": legs}))).await?;
+        let split = order.request(json!({"payer": order.customer, "legs": legs}));
+        let id = self.api.create("splits", split).await?;
         let (path, refund) = match order.number % 40 {
             19 => (format!("splits/{id}/refunds"), json!({"description": "Sent back unread"})),
             39 => {
@@ -139,9 +148,28 @@ impl Shops {
         self.api.post(&path, refund).await.map(drop)
     }
 
+    /// One transaction with three payers.
+    async fn deliver(&self, order: &Order) -> Result<()> {
+        let customer = json!({"customer": order.customer});
+        let [shop, courier, promotions, platform] =
+            [order.shop, COURIER, PROMOTIONS, PLATFORM].map(|name| json!({"merchant": name}));
+        let legs = [
+            ("goods", &customer, &shop, order.pence - PROMOTION_PENCE),
+            ("delivery", &customer, &courier, DELIVERY_PENCE),
+            ("promotion", &promotions, &shop, PROMOTION_PENCE),
+            ("fee", &shop, &platform, order.fee()),
+        ];
+        let legs = legs.map(|(label, payer, payee, pence)| {
+            json!({"label": label, "payer": payer, "payee": payee, "amount": pence.to_string()})
+        });
+        let request = order.request(json!({"account": customer, "legs": legs}));
+        self.api.post("transactions", request).await.map(drop)
+    }
+
     /// In turn a hold expires, is captured, is voided, and stays open.
     async fn reserve(&self, order: &Order) -> Result<()> {
         let (mut hold, turn) = (leg(order.shop, order.pence), order.number / 10 % 4);
+        hold["payer"] = json!(order.customer);
         hold["seconds"] = json!(if turn == 0 { 1 } else { 3600 });
         let id = self.api.create("holds", order.request(hold)).await?;
         let capture = json!({
@@ -178,16 +206,19 @@ impl Order {
         self.pence * FEE_PERCENT / 100
     }
 
-    /// Adds the payer and the shop's own words.
+    /// Adds the currency and the shop's own words.
     fn request(&self, mut body: Value) -> Value {
         let month = &iso(wall_clock())[..7];
-        body["payer"] = json!(self.customer);
         body["currency"] = json!("GBP");
         body["reference"] = json!(format!("order-{month}-{}", 1_000 + self.number));
         body["description"] = json!(self.goods);
         body["metadata"] = json!({"channel": "web", "basket": format!("b-{}", self.number)});
         body
     }
+}
+
+fn top_up(account: &str) -> Value {
+    json!({"kind": "issue", "payee": account, "amount": OPENING_PENCE, "currency": "GBP"})
 }
 
 fn leg(payee: &str, pence: u64) -> Value {

@@ -45,8 +45,8 @@ pub enum KeysCommand {
 pub struct CreateArguments {
     /// What it is for.
     name: String,
-    /// Any of pay, refund, read, accounts, admin, govern, settle, compliance, alerts and messages,
-    /// with commas between them.
+    /// Any of pay, refund, read, accounts, deposit, withdraw, credit, admin, govern, settle, compliance,
+    /// alerts and messages, with commas between them.
     #[arg(long, value_delimiter = ',', required_unless_present = "merchant")]
     scopes: Vec<Scope>,
     /// The key reads this merchant, and nothing else.

@@ -10,6 +10,7 @@ pub(crate) mod report;
 pub mod split;
 pub(crate) mod submission;
 mod submit;
+pub mod transaction;
 pub mod withdrawal;
 
 use std::path::Path;

@@ -21,6 +21,7 @@ use tributary_client::{
     AccountSigners, AskError, Client, Hash, InstitutionId, JointSignature, KeySignature, Payment,
     Request, Signers, SignersOrder, TimeMs, wall_clock,
 };
+use tributary_reports::actions::{Checks, Prediction, escrow_words};
 use tributary_service::keys::Signer;
 use tributary_types::codec::{Encode as _, decode_exact};
 
@@ -44,7 +45,7 @@ pub struct SignatureOptions {
 
 #[derive(Debug, Args)]
 pub struct ApprovalOptions {
-    /// The secret key of a signer whose approval a rule demands. Repeat the option for several.
+    /// The secret key of a signer whose approval a rule or an escrow demands. Repeat the option for several.
     #[arg(long, value_name = "FILE")]
     approve_with: Vec<PathBuf>,
     /// Collect approvals in this file. Signers add theirs with `sign`; then repeat the command.
@@ -279,18 +280,27 @@ impl ApprovalOptions {
         }
         let (payment, stored) = (*request.payment(), options.stored()?);
         let expires = expiry(client, request, stored.as_ref())?;
-        let ruling = match client.compliance().ruling(request.sent().debit, request).await {
-            // A merchant's certificate reads no rules. The chain then counts the signatures.
-            Err(AskError::Denied(_)) => None,
-            ruling => ruling?,
-        };
-        let demanded = ruling.filter(|it| it.refusal.is_none()).into_iter();
-        let groups: Vec<_> = demanded.flat_map(|it| it.approvals).map(|it| it.1).collect();
+        let groups = approvers(client, request).await?;
         let (sender, terms) = (client.institution(), request.terms().to_bytes());
         let subject = Subject::Approval { sender, payment, terms, expires };
         let signatures = options.collect(client, (root, ""), subject, stored, &groups).await?;
         Ok(Some(JointSignature { expires, signatures }))
     }
+}
+
+/// The groups that rules and escrows name. It fails if no signature could make up for a wrong document.
+async fn approvers(client: &Client, request: &Request) -> Result<Vec<Signers>> {
+    let checks = Checks { accounts: false, merchant_orders: false, approvals: false };
+    let Prediction { ruling, escrows, .. } = match Prediction::read(client, request, checks).await {
+        // A merchant's certificate reads no rules. The chain then counts the signatures.
+        Err(AskError::Denied(_)) => return Ok(Vec::new()),
+        found => found?,
+    };
+    if let Some(unmet) = escrows.iter().find(|it| !it.accepts_document(request.terms())) {
+        bail!("give the escrow's document with --document. It needs {}", escrow_words(unmet));
+    }
+    let of_rules = ruling.approvals.into_iter().map(|it| it.1);
+    Ok(of_rules.chain(escrows.into_iter().map(|it| it.signers)).collect())
 }
 
 /// A file keeps the expiry of its first run.

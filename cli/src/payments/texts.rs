@@ -71,13 +71,13 @@ pub async fn store(
     sent: &SentTexts,
     request: &Request,
 ) -> Result<()> {
-    if !sent.has_attachment() {
+    if !sent.is_attached(request) {
         if let Some(text) = sent.long_reference(request.payment())
             && let Err(error) = open(root).and_then(|it| Ok(Spool::new(it).append(&[text])?))
         {
             tell(&format!("warning: only the hash of the reference is kept: {error:#}"));
         }
-    } else if !texts::has_executed(client, request.payment()).await? {
+    } else if !texts::request_has_executed(client, request).await? {
         let written = async { anyhow::Ok(open(root)?.write_texts(&sent.before(request)).await?) };
         written.await.context(NotStored)?;
     }
@@ -97,7 +97,7 @@ pub async fn finish(
 ) {
     let finished = async {
         let execution = texts::execution_of(request.payment().id, result);
-        if let Some(execution) = execution.filter(|_| sent.has_attachment()) {
+        if let Some(execution) = execution.filter(|_| sent.is_attached(request)) {
             timeout(READ_TIME_MAX, open(root)?.write_texts(&sent.after(request, execution)))
                 .await??;
         } else if sent.long_reference(request.payment()).is_some() {

@@ -91,6 +91,19 @@ impl Party<'_> {
     }
 }
 
+/// For commands without an option for the type. A name that a customer and a merchant share is refused.
+pub async fn find_party(client: &Client, root: &Path, name: &Name) -> Result<Found> {
+    let (party, found) =
+        (Party { name, wanted: None, option: "" }, find(client, root, name).await?);
+    if let Some(merchant) = party.namesake(client, &found).await {
+        bail!(
+            "{name} is the merchant {merchant} and the customer {}: name one by its id",
+            found.id
+        );
+    }
+    Ok(found)
+}
+
 /// The merchant of a hold or of a leg. Another institution's is paid by its id without being read,
 /// because only the HF chain could tell of it. The payer's chain checks it.
 pub async fn merchant_to_pay(

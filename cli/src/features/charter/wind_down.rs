@@ -28,7 +28,9 @@ use crate::output::{Format, Rows, cells, print};
 
 /// So many requests share one deadline.
 const REQUESTS_AT_ONCE: usize = 4_096;
+const READS_AT_ONCE: usize = 16;
 const BLOCKED: &str = "blocked by a regulator";
+const IN_DEBT: &str = "has a debt: see `credit write-off`";
 
 /// An account or merchant that is open, or has money.
 struct Leftover {
@@ -187,6 +189,7 @@ async fn leftovers(client: &Client, leaver: InstitutionId) -> Result<Vec<Leftove
     }
     let accounts: Vec<_> = all.iter().map(|it| it.account).collect();
     let restrictions = client.compliance().read_restrictions(&accounts).await?;
+    subtract_debts(client, &mut all).await?;
     for it in &mut all {
         let found = restrictions.get(&it.account);
         if let Some(order) = found.filter(|it| it.is_blocked || !it.amount.is_zero()) {
@@ -194,6 +197,25 @@ async fn leftovers(client: &Client, leaver: InstitutionId) -> Result<Vec<Leftove
         }
     }
     Ok(all)
+}
+
+/// Reads each account by itself, because `credit_lines` leaves out those of another institution.
+async fn subtract_debts(client: &Client, all: &mut [Leftover]) -> Result<()> {
+    let start = |it: &Leftover| {
+        let (client, account) = (client.clone(), it.account);
+        tokio::spawn(async move { client.credit_line(account).await })
+    };
+    for part in all.chunks_mut(READS_AT_ONCE) {
+        let reads: Vec<_> = part.iter().map(start).collect();
+        for (it, read) in part.iter_mut().zip(reads) {
+            let debt = read.await??.map_or(Amount::ZERO, |line| line.value.debt);
+            if !debt.is_zero() {
+                it.free = it.free.checked_sub(debt).unwrap_or_default();
+                it.obstacle = Some(IN_DEBT.to_owned());
+            }
+        }
+    }
+    Ok(())
 }
 
 /// A seizure goes to another merchant of the same institution and currency. Opens one where none exists.

@@ -28,7 +28,7 @@ pub struct DocumentArguments {
     hashing: Hashing,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 struct Hashing {
     /// The document's salt, from `records new-salt`.
     #[arg(long, value_name = "FILE", requires = "document")]
@@ -48,6 +48,11 @@ impl DocumentArguments {
     pub fn fingerprint(&self) -> Result<DocumentFingerprint> {
         self.hashing.of(self.document.as_deref())?.context("give a document or --fingerprint")
     }
+}
+
+/// The fingerprint of a file without a salt.
+pub fn unsalted(document: Option<&Path>) -> Result<Option<DocumentFingerprint>> {
+    Hashing::default().of(document)
 }
 
 impl Hashing {

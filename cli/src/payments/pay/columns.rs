@@ -36,6 +36,8 @@ pub const HOLD_IN_TABLE: &[&str] =
     &["outcome", "amount", "remaining", "payer", "payee", "chain", "position", "id"];
 pub const EXCHANGE_IN_TABLE: &[&str] =
     &["outcome", "sent", "received", "payer", "payee", "chain", "position", "id"];
+/// Its legs follow, each with its own payer and payee.
+pub const TRANSACTION_IN_TABLE: &[&str] = &["outcome", "chain", "position", "id"];
 /// A void has the whole amount of its hold, which is not what it releases.
 pub const VOID_IN_TABLE: &[&str] =
     &["outcome", "released", "payer", "payee", "chain", "position", "id"];

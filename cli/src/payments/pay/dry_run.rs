@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, anyhow};
 use serde_json::{Value, json};
 use tributary_client::compliance::{NamedRule, RuleId, Ruling};
 use tributary_client::{AssetId, Client, OutcomeCode, Payment};
-use tributary_reports::actions::{Checks, Prediction};
+use tributary_reports::actions::{Checks, Prediction, escrow_words};
 
 use super::submission::{Prepared, Submission};
 use crate::accounts::names::HurriedLabels;
@@ -39,7 +39,8 @@ impl Submission<'_> {
     }
 
     async fn predict(&self, client: &Client, prepared: Prepared) -> Result<ExitCode> {
-        let request = &self.with_fee_max(client, prepared.request.clone()).await?;
+        let document = self.options.document.fingerprint()?;
+        let request = &self.with_terms(client, prepared.request.clone(), document).await?;
         let Payment { asset, amount, .. } = request.sent();
         let exchange = Amounts::of_request(client, request);
         let total = if exchange.is_some() { amount.into() } else { request.total() };
@@ -50,7 +51,13 @@ impl Submission<'_> {
             Some(id) => (Some(name(client, id).await?), Ruling::default()),
             None => (None, found.ruling),
         };
-        let Demands { mut lines, fees, approvals } = self.demands(client, &ruling, asset).await?;
+        let Demands { mut lines, fees, mut approvals } =
+            self.demands(client, &ruling, asset).await?;
+        for escrow in &found.escrows {
+            let (threshold, keys) = (escrow.signers.threshold, &escrow.signers.keys);
+            lines.push(format!("The escrow demands the approval of {}.", escrow_words(escrow)));
+            approvals.push(json!({ "rule": null, "threshold": threshold, "keys": keys }));
+        }
         let sum = ruling.fee_sum();
         let reason = found.refusal.map(|code| match (code, found.rule.and(rule.as_ref())) {
             (_, Some(rule)) => rule.reason(code),
@@ -84,7 +91,9 @@ impl Submission<'_> {
         print(self.format, &rows, &document)?;
         lines.iter().filter(|_| self.format == Format::Table).for_each(|line| tell(line));
         reason.iter().for_each(|reason| tell(&format!("It would not be accepted: {reason}.")));
-        tell("Nothing was submitted. A dry run does not check a merchant's funds or a quote.");
+        tell(
+            "Nothing was submitted. A dry run does not check a quote, or the funds of a merchant or a transaction.",
+        );
         Ok(if reason.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 

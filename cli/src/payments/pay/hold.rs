@@ -9,10 +9,10 @@ use clap::Subcommand;
 use serde_json::json;
 use tributary_client::{AccountClass, AmountText, Client, HoldReport, PaymentDraft, Request};
 use tributary_database::index::HoldState;
-use tributary_reports::actions::{check_capture_leg_count, prepare_capture};
+use tributary_reports::actions::{check_capture_leg_count, escrow_words, prepare_capture};
 use tributary_reports::index::Index;
 
-use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
+use super::submission::{Earlier, EscrowOptions, Prepared, Submission, SubmitOptions};
 use super::{TypedLeg, find_legs, typed_leg};
 use crate::accounts::names::{
     HurriedLabels, Name, find_customer, labels, merchant_to_pay, own, paying_customer,
@@ -21,7 +21,7 @@ use crate::commands::{self, currency};
 use crate::connect::connect;
 use crate::exit::{WrongUsage, tell};
 use crate::gateway::index::list::{ListArguments, Search};
-use crate::output::{Format, Rows, cells, print};
+use crate::output::{Format, Rows, cells, print, print_line};
 use crate::times::{iso, parse_period};
 
 /// A table leaves out the first two.
@@ -53,6 +53,8 @@ pub enum HoldCommand {
         #[arg(long = "for", value_name = "PERIOD", default_value = "7d")]
         #[arg(value_parser = parse_period)]
         period: Duration,
+        #[command(flatten)]
+        escrow: EscrowOptions,
         #[command(flatten)]
         options: SubmitOptions,
     },
@@ -100,14 +102,18 @@ pub enum HoldCommand {
 pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<ExitCode> {
     let submission = |options| Submission::new(root, options, format);
     match command {
-        HoldCommand::Create { customer, merchant, amount, period, options } => {
+        HoldCommand::Create { customer, merchant, amount, period, escrow, options } => {
+            let escrow = escrow.checked()?;
             let typed = (customer.to_string(), merchant.to_string());
             let held = Submission { typed, ..submission(options) }.run(async |client| {
                 let payer = paying_customer(client, root, customer).await?;
                 let payee = merchant_to_pay(client, root, merchant, payer.asset).await?;
                 let amount = commands::amount(client, amount, payer.asset).await?;
                 let draft = PaymentDraft::between(payer.id, payee.id, amount, payer.asset);
-                let request = Request::hold(&draft, *period);
+                let request = match escrow {
+                    Some(escrow) => Request::escrow(&draft, *period, escrow),
+                    None => Request::hold(&draft, *period),
+                };
                 Ok(Prepared::new(request, payer.label, vec![payee.label]))
             });
             held.await
@@ -184,7 +190,21 @@ async fn show(root: &Path, hold: &Earlier, format: Format) -> Result<()> {
     }
     let mut rows = Rows::new(SHOW_COLUMNS).in_table(&SHOW_COLUMNS[2..]);
     rows.push_named(cells);
-    print(format, &rows, &document)
+    let escrow = client.escrow(payment.debit, payment.id).await.unwrap_or_else(|error| {
+        tell(&format!("warning: cannot tell whether it is an escrow: {error}"));
+        document["escrow_missing"] = true.into();
+        None
+    });
+    if let Some(it) = &escrow {
+        document["escrow"] = json!({
+            "threshold": it.signers.threshold, "keys": it.signers.keys, "document": it.document,
+        });
+    }
+    print(format, &rows, &document)?;
+    match escrow.filter(|_| format == Format::Table) {
+        Some(it) => print_line!("It is an escrow. A capture or void needs {}.", escrow_words(&it)),
+        None => Ok(()),
+    }
 }
 
 async fn list_all(

@@ -13,9 +13,12 @@ use tributary_reports::index::Index;
 use tributary_reports::party_word;
 use tributary_service::with_causes;
 
-use super::columns::{COLUMNS, EXCHANGE_IN_TABLE, HOLD_IN_TABLE, IN_TABLE, VOID_IN_TABLE};
+use super::columns::{
+    COLUMNS, EXCHANGE_IN_TABLE, HOLD_IN_TABLE, IN_TABLE, TRANSACTION_IN_TABLE, VOID_IN_TABLE,
+};
 use super::related::{HoldFacts, Leg};
 use super::submission::{Prepared, Submission};
+use super::transaction::ShownLegs;
 use crate::accounts::names::HurriedLabels;
 use crate::commands::currency;
 use crate::exit::{UNKNOWN, tell};
@@ -48,6 +51,9 @@ pub struct Report {
     hold: HoldFacts,
     effects: PolicyEffects,
     exchange: Option<Amounts>,
+    is_transaction: bool,
+    /// What a transaction has booked, if that was read.
+    booked: Option<ShownLegs>,
     /// The options that would get past a refusal.
     advice: Option<String>,
 }
@@ -77,22 +83,25 @@ impl Report {
             hold,
             effects: PolicyEffects::default(),
             exchange: None,
+            is_transaction: false,
+            booked: None,
             advice: None,
         }
     }
 
     pub fn unknown(client: &Client, prepared: &Prepared, reason: String) -> Self {
         let request = &prepared.request;
-        let Payment { id, debit, credit, asset, .. } = request.sent();
+        let Payment { id, credit, asset, .. } = request.sent();
         let amounts = request.legs().map(|leg| client.money(leg.amount, asset));
         let names = (prepared.payer.clone(), prepared.payees.join(","));
         let (goal, void_of) = match &request.terms().purpose {
-            Purpose::Hold { .. } => (Status::Held, None),
+            Purpose::Hold { .. } | Purpose::Escrow(_) => (Status::Held, None),
             Purpose::Void(hold) => (Status::Voided, Some(*hold)),
             _ => (Status::Paid, None),
         };
         let report = Self {
-            types: Some((party_word(debit), party_word(credit))),
+            types: Some((party_word(Prepared::payer_of(request)), party_word(credit))),
+            is_transaction: request.terms().purpose.transaction().is_some(),
             other_legs: prepared.other_legs.clone(),
             goal,
             hold: HoldFacts { void_of, ..HoldFacts::default() },
@@ -147,7 +156,7 @@ impl Report {
         }
         let decimal = |sum| client.money(sum, prepared.request.sent().asset).decimal();
         let advice = outcome.and_then(|it| match (it.receipt.code, it.receipt.detail()) {
-            (_, Detail::Refunded(sum)) => {
+            (_, Detail::Refunded(sum)) if !report.is_transaction => {
                 Some(format!("For a further refund, add: --refunded-before {}", decimal(sum)))
             }
             (_, Detail::Fee(sum)) => {
@@ -183,9 +192,18 @@ impl Report {
         }
     }
 
-    /// Adds the fees that were paid, or the rule that has refused.
+    /// Adds the fees that were paid, all that a transaction has booked, or the rule that has refused.
     pub async fn read_effects(&mut self, client: &Client, root: &Path, prepared: &Prepared) {
         let Some((id, outcome)) = self.id.zip(self.outcome) else { return };
+        if self.is_transaction && self.status == Status::Paid {
+            match client.booked_transaction(&prepared.request, id).await {
+                Ok(found) => self.booked = Some(ShownLegs::of(client, root, &found, &[]).await),
+                Err(error) => {
+                    tell(&format!("warning: its loans and fees cannot be read just now: {error}"))
+                }
+            }
+            return;
+        }
         let (payment, at) =
             (Payment { id, ..*prepared.request.payment() }, (outcome.chain, &outcome.receipt));
         self.effects =
@@ -318,7 +336,7 @@ impl Report {
             "reason": self.reason,
             "submitted": self.submitted.is_some(),
             "ask": ask,
-            "legs": Leg::json(&legs),
+            "legs": self.booked.as_ref().map_or_else(|| Leg::json(&legs), |it| json!(it.documents)),
             "payer_type": payer_type,
             "payee_type": payee_type,
             "first_id": self.first_id,
@@ -358,6 +376,9 @@ impl Report {
     }
 
     fn print_parts(&self, legs: &[Leg]) -> Result<()> {
+        if let Some(ShownLegs { rows, documents }) = &self.booked {
+            return print(Format::Table, rows, documents);
+        }
         for Leg { id, payee, amount } in legs {
             print_line!("   leg {id}: {amount} to {payee}")?;
         }
@@ -369,6 +390,7 @@ impl Report {
             (Status::Voided, _) => VOID_IN_TABLE,
             (_, Status::Held) => HOLD_IN_TABLE,
             _ if self.exchange.is_some() => EXCHANGE_IN_TABLE,
+            _ if self.is_transaction => TRANSACTION_IN_TABLE,
             _ => IN_TABLE,
         }
     }
@@ -383,6 +405,7 @@ impl Report {
     /// The numbers of a refusal, in minor units and milliseconds.
     fn detail(&self) -> Option<String> {
         Some(match self.outcome?.receipt.detail() {
+            Detail::Available(available) if self.is_transaction => format!("available {available}"),
             Detail::Available(available) => {
                 format!("available {available}, needed {}", self.submitted.as_ref()?.0.minor())
             }

@@ -1,22 +1,23 @@
 //! What `pay`, `refund` and `holds` submit: their options, and the request that they prepare.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
 use tokio::task::JoinHandle;
 use tributary_client::{
-    AccountId, Amount, AmountText, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request,
-    reference_of,
+    AccountId, Amount, AmountText, Client, Escrow, KEY_KEPT_MIN, Key, LookupError, PaymentId,
+    PublicKey, Request, reference_of,
 };
 use tributary_reports::texts::SentTexts;
 
 use super::related::Leg;
 use crate::accounts::names::{HurriedLabels, Name, find_customer, lacks_name};
 use crate::connect::USUAL_TIMEOUT_TEXT;
+use crate::exit::WrongUsage;
 use crate::features::exchange::amounts::learn_assets;
-use crate::features::records::documents::DocumentOptions;
+use crate::features::records::documents::{DocumentOptions, unsalted};
 use crate::output::Format;
 use crate::payments::signatures::{ApprovalOptions, SignatureOptions};
 use crate::payments::texts::{TextOptions, parse_reference};
@@ -62,6 +63,30 @@ pub struct SubmitOptions {
     /// Submit nothing, and show the fees, the needed approvals, or why it would be refused.
     #[arg(long)]
     pub dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct EscrowOptions {
+    /// Make it an escrow: every capture and void needs signatures of these public keys.
+    #[arg(long, value_name = "KEY", value_delimiter = ',', requires = "escrow_threshold")]
+    escrow_keys: Vec<PublicKey>,
+    /// How many of those keys must sign.
+    #[arg(long, value_name = "COUNT", requires = "escrow_keys")]
+    escrow_threshold: Option<u16>,
+    /// A capture must have this file as its --document. Only its SHA-256 fingerprint is used.
+    #[arg(long, value_name = "FILE", requires = "escrow_keys")]
+    escrow_document: Option<PathBuf>,
+}
+
+impl EscrowOptions {
+    /// `None` for a plain hold.
+    pub fn checked(&self) -> Result<Option<Escrow>> {
+        let Some(threshold) = self.escrow_threshold else { return Ok(None) };
+        let document = unsalted(self.escrow_document.as_deref())?;
+        let escrow = Escrow::new(threshold, self.escrow_keys.clone(), document);
+        escrow.signers.validate().map_err(|error| WrongUsage(error.to_string()))?;
+        Ok(Some(escrow))
+    }
 }
 
 /// A payment or hold that a command acts on.
@@ -169,6 +194,11 @@ impl Prepared {
         Self { request, payer, payees, other_legs: Vec::new(), rest: None }
     }
 
+    /// The account that a report names as the payer. For a transaction, it is the one that has its key.
+    pub fn payer_of(request: &Request) -> AccountId {
+        request.terms().purpose.transaction().map_or_else(|| request.sent().debit, |it| it.account)
+    }
+
     /// For a request whose accounts come from an earlier payment or hold.
     pub async fn labelled(labels: &mut HurriedLabels, request: Request) -> Self {
         let payment = request.sent();
@@ -184,9 +214,8 @@ impl Prepared {
 
     /// Begins to read the names of payer and payee, where only the database has them.
     pub fn read_names(&self, client: &Client, root: &Path) -> JoinHandle<[String; 2]> {
-        let payment = self.request.sent();
-        let mut sides =
-            [(payment.debit, self.payer.clone()), (payment.credit, self.payees.join(","))];
+        let (payer, payee) = (Self::payer_of(&self.request), self.request.sent().credit);
+        let mut sides = [(payer, self.payer.clone()), (payee, self.payees.join(","))];
         let (client, root) = (client.clone(), root.to_owned());
         tokio::spawn(async move {
             let mut labels = None;

@@ -97,16 +97,13 @@ impl Submission<'_> {
     async fn complete(
         &self,
         client: &Client,
-        mut request: Request,
+        request: Request,
         document: Option<DocumentFingerprint>,
     ) -> Result<Request> {
         if self.options.wants_final && !self.options.may_cancel(&request) {
             bail!(WrongUsage("with --final, this payment needs --idempotency-key".to_owned()));
         }
-        if let Some(document) = document {
-            request = request.with_document(document);
-        }
-        let request = self.with_fee_max(client, request).await?;
+        let request = self.with_terms(client, request, document).await?;
         // Both files are written before either is found incomplete, so their signers need not take turns.
         let approval = self.options.approvals.approve_payment(client, self.root, &request).await;
         let request = self.options.signatures.sign_payment(client, self.root, request).await?;
@@ -116,7 +113,15 @@ impl Submission<'_> {
         })
     }
 
-    pub(super) async fn with_fee_max(&self, client: &Client, request: Request) -> Result<Request> {
+    pub(super) async fn with_terms(
+        &self,
+        client: &Client,
+        mut request: Request,
+        document: Option<DocumentFingerprint>,
+    ) -> Result<Request> {
+        if let Some(document) = document {
+            request = request.with_document(document);
+        }
         let Some(text) = &self.options.fee_max else { return Ok(request) };
         let most = crate::commands::amount(client, text, request.sent().asset).await?;
         Ok(request.with_fee_max(most))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tributary_client::compliance::NamedRule;
-use tributary_client::{AskError, ChainId, Client, Payment, PaymentKind, Receipt};
+use tributary_client::{AskError, ChainId, Client, Link, Payment, PaymentKind, Receipt};
 use tributary_reports::is_returned_leg;
 
 use crate::accounts::names::HurriedLabels;
@@ -70,7 +70,9 @@ async fn fees(
     // The receipt of a retry does not tell whether it has come back.
     let has_come_back =
         (is_transfer || receipt.replay) && code.is_refused() || is_returned_leg(payment, receipt);
-    if !payment.debit.is_user() || !(is_accepted || has_come_back) {
+    // The fees of a transaction can be another payer's. `transactions show` has them.
+    let is_leg = matches!(receipt.link(), Some(Link::PartOf(_) | Link::ReversalIn(_)));
+    if is_leg || !payment.debit.is_user() || !(is_accepted || has_come_back) {
         return Ok(Vec::new());
     }
     let (fees, own) =

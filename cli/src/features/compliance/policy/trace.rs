@@ -100,6 +100,7 @@ async fn tested_payment(client: &Client, mut id: PaymentId) -> Result<(Payment, 
                 bail!("{id} returns or rebooks a withdrawal, to which no limit or fee applies")
             }
             Some(Link::SeizedBy(_)) => bail!("{id} is a seizure, to which no policy applies"),
+            Some(Link::Repayment(_)) => bail!("{id} repays a debt, to which no policy applies"),
             _ => return Ok((payment, at.clone())),
         }
     }

@@ -34,6 +34,8 @@ const APPROXIMATE: &str = "This is an estimate. It tests only this file, and onl
     accepted. What it refuses does not count towards the totals, but balances stay as they really \
     were, with held money in them. It takes every approval as given, and every fee as payable. \
     It tests no issuer and no capture. Its fees count towards the totals only with --own.";
+const WITH_TRANSACTIONS: &str =
+    "A transaction's leg from a hold is tested and counted again here, which a chain does not do.";
 const WITHOUT_PROFILES: &str =
     "A member's warehouse has no levels and tags, so every account has level 0 and no tags here.";
 
@@ -123,6 +125,7 @@ async fn report(
     }
     let mut notes = vec![APPROXIMATE];
     notes.extend((summary.scope != WarehouseScope::Cluster).then_some(WITHOUT_PROFILES));
+    notes.extend(replay.has_transactions.then_some(WITH_TRANSACTIONS));
     let until = summary.heads.values().map(|it| it.time).max().map(iso).unwrap_or_default();
     let tested = replay.tested;
     print(

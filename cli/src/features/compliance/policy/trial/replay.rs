@@ -22,8 +22,9 @@ pub struct Replay {
     stopped: HashSet<PaymentId>,
     /// The first and the last leg of each exchange, under the id of each of them that is still to be tested.
     exchanges: HashMap<PaymentId, [Payment; 2]>,
-    /// The accepted payments of the period. A split or an exchange is one.
+    /// The accepted payments of the period. A split, an exchange or a transaction is one.
     pub tested: u64,
+    pub has_transactions: bool,
     /// By the rule's place and the tested account.
     pub findings: BTreeMap<(u8, AccountId), Finding>,
 }
@@ -48,17 +49,32 @@ struct Customer {
 
 impl Replay {
     pub fn new(policy: ReleasedPolicy, scope: Scope, period: Range<TimeMs>) -> Self {
-        let (customers, stopped, exchanges, findings) = Default::default();
-        Self { policy, scope, period, customers, stopped, exchanges, tested: 0, findings }
+        let (customers, stopped, exchanges, has_transactions, findings) = Default::default();
+        Self {
+            policy,
+            scope,
+            period,
+            customers,
+            stopped,
+            exchanges,
+            tested: 0,
+            has_transactions,
+            findings,
+        }
     }
 
     pub fn add(&mut self, block: &BlockContent) {
-        // The further legs of a split come at the end of its block.
-        let mut splits = BTreeMap::<_, Vec<_>>::new();
+        // The further legs of a split or transaction come at the end of its block.
+        let [mut splits, mut transactions, mut loans] =
+            <[BTreeMap<PaymentId, Vec<Payment>>; 3]>::default();
         for event in &block.events {
-            if let Some(Link::LegOf(first)) = event.receipt.link() {
-                splits.entry(first).or_default().push(event.payment);
-            }
+            let group = match event.receipt.link() {
+                Some(Link::LegOf(first)) => splits.entry(first),
+                Some(Link::PartOf(id) | Link::ReversalIn(id)) => transactions.entry(id),
+                Some(Link::Loan(id)) => loans.entry(id),
+                _ => continue,
+            };
+            group.or_default().push(event.payment);
         }
         let accepted = block
             .events
@@ -78,7 +94,19 @@ impl Replay {
             if payment.kind == PaymentKind::Refund && event.receipt.link().is_none() {
                 payment.kind = PaymentKind::Payout;
             }
-            self.pay(event, legs.map_or(from_ref(&payment), Vec::as_slice));
+            match event.receipt.link() {
+                Some(Link::PartOf(id) | Link::ReversalIn(id)) => {
+                    if let Some(legs) = transactions.remove(&id) {
+                        self.transact(&legs, &loans.remove(&id).unwrap_or_default(), event.time);
+                    }
+                }
+                Some(Link::Loan(_) | Link::Repayment(_)) => {}
+                _ => self.pay(event, legs.map_or(from_ref(&payment), Vec::as_slice)),
+            }
+            for (account, change) in event.movements().filter(|it| it.0.is_user()) {
+                let balance = &mut self.customers.entry(account).or_default().balance;
+                *balance = balance.saturating_add(change);
+            }
             // The last outcome of a leg is its credit, or its return.
             if !self.exchanges.is_empty() && event.movements().any(|(_, change)| change > 0) {
                 self.exchanges.remove(&payment.id);
@@ -92,6 +120,34 @@ impl Replay {
             let profile = &mut self.customers.entry(change.account).or_default().profile;
             if let Some(changed) = change.apply(profile) {
                 *profile = changed;
+            }
+        }
+    }
+
+    /// Tests each payer with all its legs, then each paid customer. After a refusal, no leg counts.
+    fn transact(&mut self, legs: &[Payment], loans: &[Payment], time: TimeMs) {
+        let is_in_force = self.period.contains(&time);
+        self.tested += u64::from(is_in_force);
+        self.has_transactions = true;
+        // A loan counts as received, except for the reversal of a top-up.
+        let loans = loans.iter().filter(|_| !legs[0].credit.class().may_be_negative());
+        let payer =
+            |leg: &Payment| if leg.debit.is_user() { Tested::Payer } else { Tested::Merchant };
+        let paid = legs.iter().map(|leg| (payer(leg), *leg));
+        let received = legs.iter().chain(loans).filter(|leg| leg.credit.is_user());
+        let mut groups = Vec::<(Tested, Vec<Payment>)>::new();
+        for (tested, leg) in paid.chain(received.map(|leg| (Tested::Payee, *leg))) {
+            let side = tested_account(tested, from_ref(&leg));
+            match groups.iter_mut().find(|it| tested_account(it.0, &it.1) == side) {
+                Some((_, own)) => own.push(leg),
+                None => groups.push((tested, vec![leg])),
+            }
+        }
+        let rulings: Vec<_> = groups.iter().map(|it| self.rule_on(it.0, &it.1, time)).collect();
+        let refused = rulings.iter().position(|it| is_in_force && it.refusal.is_some());
+        for (index, ((tested, own), ruling)) in groups.iter().zip(&rulings).enumerate() {
+            if refused.is_none_or(|it| it == index) {
+                self.record(*tested, own, time, ruling);
             }
         }
     }
@@ -135,10 +191,6 @@ impl Replay {
         }
         if let Some((tested, ruling)) = ruling {
             self.record(tested, legs, time, &ruling);
-        }
-        for (account, change) in event.movements().filter(|it| it.0.is_user()) {
-            let balance = &mut self.customers.entry(account).or_default().balance;
-            *balance = balance.saturating_add(change);
         }
     }
 
@@ -347,6 +399,19 @@ mod tests {
             let ruling = replay.rule_on(Tested::Payer, &legs, time);
             replay.record(Tested::Payer, &legs, time, &ruling);
             assert_eq!(replay.customers[&ann()].today, [paid, 0]);
+        }
+    }
+
+    #[test]
+    fn a_transaction_counts_whole_with_its_loan_or_not_at_all() {
+        let [paid, loan] = exchange(ann(), false);
+        let loan = Payment { asset: paid.asset, ..loan };
+        let refusing = rule(Tested::Payee, PaymentKind::Payout, Consequence::Refuse);
+        for (rule, totals) in [(fee(PaymentKind::Payment, 3), [200, 100]), (refusing, [0, 0])] {
+            let mut replay = replay_of(None, vec![rule]);
+            replay.transact(&[paid, paid], &[loan], TIME);
+            assert_eq!(replay.customers[&ann()].today, totals);
+            assert_eq!((replay.tested, replay.findings[&(0, ann())].payments), (1, 1));
         }
     }
 
