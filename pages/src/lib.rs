@@ -23,6 +23,7 @@ mod explorer;
 mod holds;
 mod merchant;
 mod operator;
+mod past_balance;
 mod people;
 mod withdrawals;
 
@@ -112,6 +113,7 @@ fn marketplace() -> Router<Arc<Site>> {
         .route("/app/payments", get(payments::list::page))
         .route("/app/payments/{id}/refund", on(act, payments::refund::part))
         .route("/app/payments/{id}/refund-all", on(act, payments::refund::whole))
+        .route("/app/payments/{id}/reverse", on(act, payments::transaction::reverse))
         .route("/app/payments/{id}/capture", on(act, holds::acts::capture))
         .route("/app/payments/{id}/void", on(act, holds::acts::void))
         .route("/app/holds", get(holds::all))

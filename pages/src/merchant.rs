@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use tokio::time::{Instant, timeout_at};
 use tributary_client::{
-    AccountStatus, Balance, MerchantFunds, MerchantTotals, MerchantView, Money, TimeMs,
+    AccountStatus, AssetId, Balance, MerchantFunds, MerchantTotals, MerchantView, Money, TimeMs,
 };
 use tributary_gateway::api_keys::Scope;
 use tributary_reports::{Blocked, Term, word};
@@ -175,10 +175,20 @@ pub async fn proof(visit: Visit) -> Outcome {
     shop.show("Proof", Live::Events(shop.view.account), Some(&table), &content)
 }
 
+/// Empty for an account without a credit line.
+pub async fn debt(visit: &Visit, blocked: Blocked, asset: AssetId) -> Markup {
+    let Some(line) = blocked.credit else {
+        return html! { @if blocked.is_debt_unknown { p #debt { "Any debt is unknown until the router is upgraded." } } };
+    };
+    let lender = visit.account(line.lender).await;
+    let [owed, limit] = [line.debt, line.limit].map(|it| cell::money(&visit.client.money(it, asset)));
+    html! { p #debt { "Owes " (owed) " to " (lender) ", of a limit of " (limit) "." } }
+}
+
 pub fn status(status: AccountStatus, blocked: Blocked) -> cell::Cell {
     let status = blocked.status(status);
     if !blocked.is_nothing() {
-        let what = if blocked.0.is_blocked { "blocked" } else { "amount blocked" };
+        let what = if blocked.orders.is_blocked { "blocked" } else { "amount blocked" };
         let shown = cell::state(Tone::Bad, format!("{}, {what}", word(status)));
         return shown.with_csv(cell::text(word(status)).csv);
     }

@@ -6,6 +6,7 @@
 pub mod list;
 pub mod refund;
 pub mod summary;
+pub mod transaction;
 
 use std::sync::atomic::Ordering;
 
@@ -90,7 +91,7 @@ impl Order {
         }
         self.refunded = client.refunded_if_kept(&payment, self.entry.time).await.ok().flatten();
         self.legs = match self.entry.receipt.link() {
-            None | Some(Link::FeeOf(_)) => vec![payment],
+            None | Some(Link::FeeOf(_) | Link::PartOf(_)) => vec![payment],
             Some(_) => {
                 let split = client.find_split(payment.id, Some(payment.debit)).await;
                 split.ok().filter(|it| it.is_complete).map(|it| it.legs).unwrap_or_default()
@@ -121,16 +122,15 @@ impl Order {
         payment.kind == PaymentKind::Payment
             && receipt.code.is_committed()
             && !is_seizure(receipt)
+            && !is_reversal_or_credit(receipt)
             && !is_to_dealer
     }
 
     /// `None` for a leg of a split: nothing tells whether the other legs are fees or other sales.
+    /// Also for a leg of a transaction, whose label tells.
     pub fn gross(&self) -> Option<Amount> {
-        (self.legs.len() == 1).then_some(self.entry.payment.amount)
-    }
-
-    pub fn fee(&self) -> Option<Amount> {
-        self.gross().map(|_| Amount::ZERO)
+        let has_label = matches!(self.entry.receipt.link(), Some(Link::PartOf(_)));
+        (self.legs.len() == 1 && !has_label).then_some(self.entry.payment.amount)
     }
 
     /// A capture and a leg are payments to a shop.
@@ -154,6 +154,10 @@ impl Order {
 
 pub fn is_seizure(receipt: &Receipt) -> bool {
     matches!(receipt.link(), Some(Link::SeizedBy(_)))
+}
+
+pub fn is_reversal_or_credit(receipt: &Receipt) -> bool {
+    matches!(receipt.link(), Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)))
 }
 
 /// For the first entries, as far as the index answers.

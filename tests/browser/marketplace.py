@@ -1,4 +1,4 @@
-"""Refunds, holds, customers and withdrawals. `test_pages` runs these tests on its demo."""
+"""Refunds, transactions, holds, customers and withdrawals. `test_pages` runs them on its demo."""
 
 import base64
 import copy
@@ -23,6 +23,8 @@ POST_TWICE = """() => Promise.all([1, 2].map(async () => {
     const body = new URLSearchParams(new FormData(document.querySelector("main form")));
     return (await fetch(location.href, { method: "POST", body })).status;
 }))"""
+# The first public key of RFC 8032.
+ARBITER = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
 
 
 def click(page: Page, *names: str) -> None:
@@ -109,6 +111,65 @@ class Tests(unittest.TestCase):
             expect(page.locator("#outcome")).to_have_text(re.compile("^Refunded.*36.00 GBP"))
             expect(page.get_by_role("link", name="Refund", exact=True)).to_have_count(0)
 
+    def test_a_transaction_shows_its_legs_and_is_reversed_once(self) -> None:
+        demo = self.demo
+        demo.run("merchants", "open", "taxi", "--currency", "GBP")
+        legs = ["fare,guest-3,taxi,10.00", "toll,guest-3,cinema,2.00", "fee,taxi,bakery,2.60"]
+        made = demo.json("transactions", "create", "guest-3", *(f"--leg={it}" for it in legs))
+        demo.run("merchants", "--settled")
+        key = demo.run("api", "keys", "create", "cab", "--merchant", "taxi").strip()
+        with demo.visit(key, "/app/merchants/taxi/payments") as page:
+            file = csv.DictReader(io.StringIO(page.request.get(f"{page.url}?format=csv").text()))
+            figures = {it["label"]: f"{it['gross']} {it['fee']} {it['amount']}" for it in file}
+            self.assertEqual(figures, {"fare": "10.00 0.00 10.00", "fee": "0.00 2.60 -2.60"})
+            rows(page, "Payments").filter(has_text="(fare)").get_by_role("link").first.click()
+            expect(rows(page, "Transaction").locator("td:first-child")).to_have_text(
+                ["fare", "fee"]
+            )
+            expect(page.get_by_role("link", name="Reverse all")).to_have_count(0)
+        with demo.visit(demo.key("operator"), f"/app/payments/{made['id']}") as page:
+            look_at(page, "transaction")
+            click(page, "Reverse all")
+            expect(page.locator(".effects")).to_contain_text("bakery gives 2.60 GBP back to taxi")
+            self.assertEqual(page.evaluate(POST_TWICE), [200, 200])
+            click(page, "Reverse all")
+            whole = [f"{it} GBP{it}" for it in ("10.00", "2.00", "2.60")]
+            expect(rows(page, "Transaction")).to_contain_text(whole)
+            expect(page.get_by_role("link", name="Reverse all")).to_have_count(0)
+            page.goto("/app/merchants/taxi/payments")
+            reversals = rows(page, "Payments").filter(has_text="reversal")
+            expect(reversals).to_have_count(2)
+            at = reversals.first.locator("time").get_attribute("datetime")
+            page.goto(f"/app/merchants/taxi/statement?from=2020-01-01&at={at}")
+            expect(rows(page, "Movements").last).to_contain_text("reversal (fare)")
+            expect(page.locator("#past")).to_contain_text("Balance7.40 GBPDebt0.00 GBP")
+
+    def test_a_customer_has_a_debt_and_a_past_balance(self) -> None:
+        demo = self.demo
+        demo.run("customers", "open", "debtor", "--currency", "GBP")
+        demo.run("credit", "set", "debtor", "--lender", "promotions", "--limit", "5.00")
+        with demo.visit(demo.key("operator"), "/app/accounts/debtor") as page:
+            day = page.get_by_label("Balance at the end of")
+            day.fill("2020-03-31")
+            demo.run("transactions", "create", "debtor", "--leg=seat,debtor,cinema,3.00,credit")
+            owes = "Owes 3.00 GBP to promotions, of a limit of 5.00 GBP."
+            expect(page.locator("#debt")).to_have_text(owes)
+            # The refresh has kept what was typed.
+            expect(day).to_have_value("2020-03-31")
+            click(page, "Look up")
+            expect(page.locator("#past")).to_contain_text("Balance0.00 GBPDebt0.00 GBP")
+            self.assertEqual(page.request.get("/app/accounts/debtor?at=2999-01-01").status, 400)
+
+    def test_an_escrow_has_commands_instead_of_buttons(self) -> None:
+        hold = {"payer": "guest-4", "payee": "cinema", "amount": "800", "seconds": 600}
+        with self.demo.visit(self.demo.key("operator")) as page:
+            held = self.post(page, "holds", escrow={"threshold": 1, "keys": [ARBITER]}, **hold)
+            page.goto(f"/app/payments/{held}")
+            expect(page.locator(".facts")).to_contain_text(f"1 of these keys: {ARBITER}")
+            expect(page.locator(".command")).to_contain_text([f"capture {held}", f"void {held}"])
+            expect(page.get_by_role("link", name="Capture")).to_have_count(0)
+            look_at(page, "escrow")
+
     def test_an_act_needs_its_right(self) -> None:
         demo = self.demo
         reader = demo.run("api", "keys", "create", "desk", "--scopes", "read").strip()
@@ -119,6 +180,7 @@ class Tests(unittest.TestCase):
                 for path, status in [
                     (f"payments/{other}/refund", foreign),
                     *[(f"payments/{own}/{it}", 403) for it in ("refund-all", "capture", "void")],
+                    (f"payments/{own}/reverse", 403),
                     *[(f"accounts/guest-11/{it}", 403) for it in ("freeze", "erase", "withdraw")],
                 ]:
                     reply = page.request.post(

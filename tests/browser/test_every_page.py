@@ -17,7 +17,7 @@ NO_PAGES = ("/app/assets/", "/app/proofs/", "/app/sign-out", "/app/{*other}")
 # These need a cluster in another state: see test_charter, test_clearing, test_restore, and
 # the tests of the operator and the marketplace in test_pages.
 ELSEWHERE = ("/app/charter", "/app/clearing", "/app/withdrawals/{withdrawal}/rebook")
-ELSEWHERE += ("/app/cluster/abort", "/app/payments/{id}/refund-all")
+ELSEWHERE += ("/app/cluster/abort", "/app/payments/{id}/refund-all", "/app/payments/{id}/reverse")
 FILES = {
     "limit.toml": '[[rule]]\nname = "n"\nwhen = { payer_level = "3.." }\nthen = "refuse"\n',
     "sdn.csv": '7,"KOVALENKO, Boris","individual","TEST"' + ",-0- " * 8 + "\r\n\x1a",

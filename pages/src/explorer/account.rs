@@ -13,11 +13,11 @@ use tributary_reports::{Blocked, PresentPayment};
 
 use crate::features::compliance::policies;
 use crate::frame::{self, Live, Page, Part};
-use crate::merchant::status;
+use crate::merchant::{debt, status};
 use crate::payments::{list, summary};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit};
-use crate::{cell, customers, download};
+use crate::{cell, customers, download, past_balance};
 
 const PAGE_ROWS: usize = 30;
 
@@ -60,9 +60,11 @@ pub async fn page(visit: Visit) -> Outcome {
             (table.or("It has no payment yet."))
             @if let Some(next) = &page.next { p.more { a href=(visit.with("cursor", next)) { "Older" } } }
         }
+        @if is_customer { (past_balance::section(&visit, id).await?) }
         (frame::on_request("Id and proof", &ledger))
     };
-    let live = if cursor.is_some() { Live::Never } else { Live::Always };
+    // Each refresh of a past balance would read the history again.
+    let live = if cursor.is_some() || visit.text("at").is_some() { Live::Never } else { Live::Always };
     let part = if is_customer { Part::Customers } else { Part::Explorer };
     Page { title: &title, part, live, csv: Some(&table) }.show(&visit, &content)
 }
@@ -89,6 +91,7 @@ async fn head(visit: &Visit, view: &AccountView) -> Outcome<Markup> {
         section.hero aria-label="Balance" {
             p.big { (cell::money(&visit.money(view.balance, view.asset).await)) " " span.label { "balance" } }
             @if id.is_user() { (available(visit, view, blocked).await?) }
+            (debt(visit, blocked, view.asset).await)
         }
         (frame::facts(&facts))
         @if is_own { (customers::buttons(visit, id, view.status, blocked)) }
@@ -104,12 +107,13 @@ async fn available(visit: &Visit, view: &AccountView, blocked: Blocked) -> Outco
         read => read?.map(|it| it.value),
     };
     let money = |minor: Balance| cell::money(&visit.client.money(minor, view.asset));
+    let is_reduced = !blocked.is_nothing() || blocked.debt().is_some_and(|it| !it.is_zero());
     Ok(
-        html! { @if let Some(holds) = holds.filter(|it| !it.held.is_zero() || !blocked.is_nothing()) { p #available {
+        html! { @if let Some(holds) = holds.filter(|it| !it.held.is_zero() || is_reduced) { p #available {
             strong { (money(blocked.available(holds.available))) } " is available."
             @if !holds.held.is_zero() { " " (money(holds.held.into())) " is on hold." }
-            @if blocked.0.is_blocked { " A regulator has blocked the account." }
-            @else if !blocked.is_nothing() { " A regulator has blocked " (money(blocked.0.amount.into())) "." }
+            @if blocked.orders.is_blocked { " A regulator has blocked the account." }
+            @else if !blocked.is_nothing() { " A regulator has blocked " (money(blocked.orders.amount.into())) "." }
         } } },
     )
 }

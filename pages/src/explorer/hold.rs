@@ -1,8 +1,9 @@
 //! What the page of a hold or a void says beyond its outcome, which never changes.
 
 use maud::{Markup, Render};
-use tributary_client::{Amount, ChainId, Detail, OutcomeCode, Payment, PaymentFound};
+use tributary_client::{Amount, ChainId, Detail, Escrow, OutcomeCode, Payment, PaymentFound};
 use tributary_database::index::HoldState;
+use tributary_reports::actions::escrow_words;
 
 use super::timeline::Story;
 use crate::cell::{self, Tone};
@@ -14,6 +15,7 @@ pub struct HoldPart {
     pub facts: Vec<(&'static str, Markup)>,
     /// The page must follow it.
     pub is_open: bool,
+    pub escrow: Option<Escrow>,
 }
 
 /// Also rewrites the story's first words. Any other payment has only its amount.
@@ -23,9 +25,17 @@ pub async fn of(
     (chain, found): &(ChainId, PaymentFound),
     story: &mut Story,
 ) -> HoldPart {
-    let mut part = HoldPart { amount: payment.amount, facts: Vec::new(), is_open: false };
+    let mut part = HoldPart { amount: payment.amount, facts: Vec::new(), is_open: false, escrow: None };
     match (found.receipt.code, found.receipt.detail()) {
-        (OutcomeCode::Held, _) => part.add_hold(visit, payment, story).await,
+        (OutcomeCode::Held, _) => {
+            part.add_hold(visit, payment, story).await;
+            match visit.client.escrows(*chain, &[found.position]).await {
+                Ok(mut all) => part.escrow = all.pop().flatten(),
+                Err(_) => part.facts.push(("Escrow", cell::text("not known just now").render())),
+            }
+            let words = part.escrow.as_ref().map(escrow_words);
+            part.facts.extend(words.map(|it| ("Escrow", cell::code(it).render())));
+        }
         (OutcomeCode::Voided, Detail::Remaining(released)) => {
             let money = visit.money(released, payment.asset).await;
             story.why =

@@ -17,7 +17,7 @@ use crate::cell::{self, Tone};
 use crate::features::compliance::policies;
 use crate::features::records;
 use crate::frame::{self, Live, Page, Part};
-use crate::payments::{Order, is_seizure, summary};
+use crate::payments::{Order, is_seizure, summary, transaction};
 use crate::visit::{Failure, Outcome, Visit, capital};
 use crate::{holds, withdrawals};
 
@@ -85,6 +85,7 @@ async fn known(
         Err(_) => Some(("Document", html! { "not known just now" })),
     });
     let has_document = matches!(document, Ok(Some(_)));
+    let legs = Box::pin(transaction::section(visit, &entry)).await;
     let content = html! {
         h1 { (title) }
         div {
@@ -98,7 +99,8 @@ async fn known(
         (frame::facts(&facts))
         div {
             (summary::figures(visit, &order))
-            @if hold.is_open { (holds::acts::buttons(visit, payment)) }
+            @if hold.is_open { (holds::acts::buttons(visit, payment, hold.escrow.as_ref())) }
+            (legs)
             (summary::sections(visit, &order).await)
         }
         (frame::on_request("Timeline and proof", &ledger(visit, &entry, &story, has_document)))

@@ -2,7 +2,7 @@
 
 use axum::extract::Request;
 use maud::{Markup, html};
-use tributary_client::{AccountId, Amount, HoldReport, Payment};
+use tributary_client::{AccountId, Amount, Escrow, HoldReport, Payment};
 use tributary_gateway::api_keys::Scope;
 
 use crate::act::{self, Act};
@@ -18,12 +18,26 @@ struct Capture {
     fee: Option<(AccountId, Amount)>,
 }
 
-/// For an open hold.
-pub fn buttons(visit: &Visit, hold: &Payment) -> Markup {
-    html! { @if visit.require(Scope::Pay).is_ok() && visit.may_read(hold.credit) { p.actions {
-        a.button href=(cell::act_url(hold, "capture")) { "Capture" }
-        a.button href=(cell::act_url(hold, "void")) { "Void" }
-    } } }
+/// For an open hold. The dashboard has no keys of an escrow, so it shows commands for one.
+pub fn buttons(visit: &Visit, hold: &Payment, escrow: Option<&Escrow>) -> Markup {
+    let may_pay = visit.require(Scope::Pay).is_ok();
+    let command = |verb: &str, more: &str| {
+        let options = "--idempotency-key KEY --approvals FILE";
+        cell::command(&format!("tributary holds {verb} {}{more} {options}", hold.id))
+    };
+    html! {
+        @if let Some(escrow) = escrow { section {
+            p { "A capture or void needs the signatures of the escrow’s keys." }
+            @if may_pay {
+                @let more = if escrow.document.is_some() { " AMOUNT --document DOCUMENT" } else { " AMOUNT" };
+                p { (command("capture", more)) }
+                p { (command("void", "")) }
+            }
+        } } @else if may_pay && visit.may_read(hold.credit) { p.actions {
+            a.button href=(cell::act_url(hold, "capture")) { "Capture" }
+            a.button href=(cell::act_url(hold, "void")) { "Void" }
+        } }
+    }
 }
 
 pub async fn capture(visit: Visit, request: Request) -> Outcome {

@@ -6,7 +6,7 @@ use tributary_reports::times::Zone;
 
 use super::float::Float;
 use super::takings::{MINUTE_MS, Takings};
-use super::{Shop, payments, rows};
+use super::{Shop, debt, payments, rows};
 use crate::cell;
 use crate::chart::{self, Bar};
 use crate::frame::Live;
@@ -28,7 +28,8 @@ pub async fn page(visit: Visit) -> Outcome {
     let (id, always) = (shop.view.account, TimeMs::new(0)..TimeMs::new(u64::MAX));
     let read =
         tokio::join!(Float::read(&mut shop), visit.client.movements(id, always, NEWEST_ROWS));
-    let balance = funds(&shop);
+    let owed = debt(&visit, shop.blocked, shop.view.asset).await;
+    let balance = html! { (funds(&shop)) (owed) };
     let (Ok(float), Ok(newest)) = read else {
         // The balance is on another chain than the one that is down.
         let silence = "A part of the cluster does not answer. Your payments, and what is on its way, appear here when it does.";
@@ -71,8 +72,8 @@ fn funds(shop: &Shop<'_>) -> Markup {
             "The balance is " (money(shop.view.balance)) ". "
             // A merchant does not learn of orders.
             @if shop.visit.own_merchant().is_some() { "Not all of it is available. Ask your provider." }
-            @else if shop.blocked.0.is_blocked { "A regulator has blocked the account." }
-            @else { "A regulator has blocked " (money(shop.blocked.0.amount.into())) "." }
+            @else if shop.blocked.orders.is_blocked { "A regulator has blocked the account." }
+            @else { "A regulator has blocked " (money(shop.blocked.orders.amount.into())) "." }
         } }
         @if !funds.float.is_zero() { p #float {
             "Your balance is " (money(shop.view.balance)) ". Of that, " (money(funds.float))

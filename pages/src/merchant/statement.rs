@@ -13,9 +13,10 @@ use tributary_reports::{Labels, PaymentWords, Term};
 
 use super::Shop;
 use crate::frame::{self, Live};
+use crate::payments::{is_reversal_or_credit, transaction};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit, capital, sentence};
-use crate::{cell, download};
+use crate::{cell, download, past_balance};
 
 const ROWS_MAX: u64 = 5_000;
 const FILES: [FileKind; 3] = [
@@ -66,6 +67,7 @@ pub async fn page(visit: Visit) -> Outcome {
         Some(_) => Some(sheet(&shop, &from, &to, &zone).await?),
         None => None,
     };
+    let past = past_balance::section(&visit, shop.view.account).await?;
     let content = html! {
         form.filters action=(visit.uri.path()) {
             label { "First day" input type="date" name="from" value=(from) required; }
@@ -78,6 +80,7 @@ pub async fn page(visit: Visit) -> Outcome {
         }
         p.quiet.screen { "For a PDF, show the statement and print it." }
         @if let Some(sheet) = sheet { (sheet) }
+        (past)
     };
     shop.show("Statement", Live::Never, None, &content)
 }
@@ -128,9 +131,13 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str, zone: &Zone) -> Outcome<Ma
         rows.push(row);
     }
     let payments: Vec<_> = rows.iter().map(|it| it.0.entry.payment).collect();
-    for ((it, balance), texts) in rows.into_iter().zip(shop.visit.texts(&payments).await) {
+    let entries: Vec<_> = rows.iter().map(|it| (it.0.chain, it.0.entry.clone())).collect();
+    let (texts, roles) =
+        tokio::join!(shop.visit.texts(&payments), transaction::roles(shop.visit, &entries));
+    for (((it, balance), texts), role) in rows.into_iter().zip(texts).zip(roles) {
         let words = PaymentWords::for_account(id, &it.entry.payment, &it.entry.receipt);
-        let kind = cell::text(words.movement);
+        let word = if is_reversal_or_credit(&it.entry.receipt) { words.shown } else { words.movement };
+        let kind = transaction::kind_with_label(word, role);
         let order = cell::payment(&it.entry.payment, &texts);
         table.push([
             cell::text(zone.iso(it.entry.time)[..19].replace('T', " "))

@@ -155,5 +155,5 @@ async fn step(
 }
 
 fn require_right(visit: &Visit) -> Outcome<()> {
-    visit.require(Scope::Admin).and_then(|()| visit.require(Scope::Read))
+    visit.require(Scope::Withdraw).and_then(|()| visit.require(Scope::Read))
 }
