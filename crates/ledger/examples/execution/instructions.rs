@@ -28,13 +28,14 @@ const RELEASED_PAGES: usize = 16;
 const SEALING_BLOCKS: usize = 8;
 
 /// The cases, by name.
-const CASES: [(&str, fn()); 10] = [
+const CASES: [(&str, fn()); 11] = [
     ("execute", execute),
     ("cleared", cleared),
     ("policies", policies),
     ("keyed", keyed),
     ("keyed-full", || keyed_full(false)),
     ("keyed-full-alias", || keyed_full(true)),
+    ("transactions", transactions),
     ("state", state),
     ("known-ids", known_ids),
     ("merkle", merkle),
@@ -139,6 +140,22 @@ fn keyed_full(has_alias: bool) {
         assert!(world.run(&idle).header.has_state_root());
     });
     assert!(pages(&world) > RELEASED_PAGES);
+}
+
+/// As many payments as `keyed`, in transactions of four legs. It must take fewer instructions.
+fn transactions() {
+    let mut world = World::user_chain(ACCOUNTS, MERCHANTS);
+    let budget = world
+        .payments(PAYMENTS / 4, |world| (PaymentKind::Payment, world.users[0], world.merchants[0]));
+    assert_committed(&world.run(&budget));
+    let idle = world.uniform_payments(0);
+    world.run(&idle);
+    let body = terms::rides(&mut world);
+    counted(&mut || {
+        let executed = world.run(&body);
+        assert_committed(&executed);
+        assert!(!executed.header.has_state_root());
+    });
 }
 
 /// The next header with a state root: the changes of such a block are hashed.

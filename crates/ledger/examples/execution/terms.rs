@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use tributary_chain::Body;
 use tributary_chain::terms::{
-    CallerKey, Leg, PaymentTerms, ProvedPayment, Purpose, RefundTerms, Terms,
+    CallerKey, Funding, Leg, PaymentTerms, ProvedPayment, Purpose, RefundTerms, Terms,
+    TransactionLeg, TransactionTerms,
 };
 use tributary_types::payment::Payment;
 use tributary_types::{Amount, Encode, PaymentKind};
@@ -73,6 +74,36 @@ pub fn keys(world: &mut World) -> Body {
         key: Some(CallerKey::new(&payment.id.to_string(), DAY_MS)),
         ..Terms::default()
     })
+}
+
+/// Keyed transactions of four legs: as many legs as [`keys`] has payments. The first merchant pays
+/// the promotions, and needs money.
+pub fn rides(world: &mut World) -> Body {
+    let (promotions, platform) = (world.merchants[0], world.merchants[1]);
+    let mut body = world.payments(ITEMS / 4, |world| {
+        let driver = 2 + world.below(world.merchants.len() - 2);
+        (PaymentKind::Payment, world.any_user(), world.merchants[driver])
+    });
+    let batch = &mut body.batches[0];
+    for (index, record) in (0..).zip(&batch.payments) {
+        let Payment { id, debit: rider, credit: driver, amount, .. } =
+            record.parse().expect("a payment");
+        let leg = |label: &str, payer, payee| {
+            let label = label.parse().expect("a label");
+            TransactionLeg { label, payer, payee, amount, funding: Funding::Balance }
+        };
+        let legs = vec![
+            leg("fare", rider, driver),
+            leg("tip", rider, driver),
+            leg("promo", promotions, driver),
+            leg("fee", driver, platform),
+        ];
+        let ride = Box::new(TransactionTerms { account: rider, legs, reversal: None });
+        let key = CallerKey::new(&id.to_string(), DAY_MS);
+        let terms = Terms::new(Some(key), Purpose::Transaction(ride));
+        batch.terms.push(PaymentTerms { payment: index, terms });
+    }
+    body
 }
 
 fn holds(world: &mut World) -> Body {

@@ -5,6 +5,7 @@
 
 mod carriage;
 mod disk;
+pub mod transactions;
 mod verbs;
 
 use std::collections::BTreeMap;

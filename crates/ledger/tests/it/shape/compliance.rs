@@ -2,6 +2,7 @@
 
 mod charges;
 mod corrections;
+mod credit;
 mod desk;
 mod escrow;
 mod exchanges;
@@ -10,6 +11,8 @@ mod limits;
 mod orders;
 mod quotes;
 mod releases;
+mod reversals;
+mod transactions;
 
 use tributary_chain::compliance::ComplianceChange;
 use tributary_chain::operation::OpenMerchant;

@@ -1,7 +1,7 @@
 //! Placement rules choose the slot of a new account, and a name keeps its one account.
 
 use tributary_chain::AccountStatus;
-use tributary_chain::placement::{PlaceAccount, Placement};
+use tributary_chain::placement::{PlaceAccount, Placement, ReserveName};
 use tributary_ledger::ProofError;
 use tributary_routing::route_account;
 use tributary_types::{AssetId, Detail, InstitutionId};
@@ -197,4 +197,32 @@ fn wrong_and_repeated_rules_change_nothing() {
         assert_eq!(world.order(change.clone()), expected, "{change:?}");
     }
     assert_eq!(world.order(ShapeChange::EndPlacement(2)), RegistryConflict);
+}
+
+#[test]
+fn a_new_name_is_reserved_once_in_a_slot_that_the_rules_allow() {
+    let (mut world, ann, _) = scene();
+    let reserve = |account, slot| {
+        Action::ReserveName(ReserveName { open: opening(account), slot: Slot::new(slot).unwrap() })
+    };
+    let (usual, placed) = (user(1, 0), user(1, ON_TWO));
+    world.upgrade(ONE, 8);
+    assert_eq!(world.act(ONE, reserve(usual, ON_TWO)), Malformed);
+    world.chains().into_iter().for_each(|chain| world.upgrade(chain, 9));
+    assert_eq!(world.act_as(ONE, OTHER, reserve(usual, ON_TWO)), Unauthorized);
+    for (action, expected) in [
+        (reserve(usual, ON_TWO), (WrongChain, Some(placed))),
+        (reserve(usual, ON_THREE), (WrongChain, Some(placed))),
+        (step(opening(placed), "", true), (Committed, None)),
+        (reserve(ann, ON_TWO), (Committed, None)),
+        (reserve(user(2, 0), 0), (Committed, None)),
+    ] {
+        assert_eq!(world.try_opening(action), expected);
+    }
+    let opened = [(TWO, placed), (ONE, user(2, 0)), (ONE, ann)];
+    assert_eq!(opened.map(|(chain, id)| world.balance(chain, id)), ["0", "0", "1000"]);
+    world.add_rule(at(ON_THREE));
+    world.relay();
+    let codes = [ON_TWO, ON_THREE].map(|slot| world.act(ONE, reserve(user(3, 0), slot)));
+    assert_eq!(codes, [RegistryConflict, WrongChain]);
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use tributary_ledger::sealed::{Found, LogId, SealedError, SealedPage};
-use tributary_ledger::{IndexKey, InlineVerifier, KeyScope, Ledger, RestoreError};
+use tributary_ledger::{IndexKey, InlineVerifier, KeyScope, Ledger, RestoreError, reversal_account};
 use tributary_types::{Domain, Encode as _, TimeMs};
 
 use super::*;
+use crate::harness::transactions::reversal;
 
 const DAY_MS: u64 = 24 * HOUR_MS;
 
@@ -317,4 +318,20 @@ fn further_refunds_of_sealed_sums_take_at_most_the_room_again() {
     let mut codes = refunds.map(|paid| scene.give_back(1, terms(refund_of(paid, None))).code);
     assert_eq!(codes.find(|code| *code != Committed), Some(LimitReached));
     assert_eq!(scene.world.ledger(ONE).rules().refunded, 60);
+}
+
+#[test]
+fn the_sealed_sum_of_a_top_up_bounds_its_reversals() {
+    let mut scene = Scene::with_small_pages();
+    scene.upgrade_to(9);
+    let ann = scene.world.open("ann", ONE, 1_000);
+    let top_up = scene.proof(0);
+    let back = |minor| reversal(ann, &top_up, &[(&top_up, minor)]);
+    assert_eq!(scene.world.transact_all(ONE, &[back(300)]), [Committed]);
+    scene.refund_others(40);
+    let (paid, disk) = (top_up.record.parse().unwrap(), &scene.world.disks[&ONE].ledger);
+    let reads = disk.search_refunded(reversal_account(&paid, &paid), paid.id).reads().len();
+    assert_eq!(reads, 1, "the sum has left the table");
+    let codes = scene.world.transact_all(ONE, &[701, 700, 1].map(back));
+    assert_eq!(codes, [RefundExceedsPayment, Committed, RefundExceedsPayment]);
 }

@@ -9,6 +9,7 @@ use tributary_chain::operation::SetStatus;
 use tributary_chain::record::{AddDocument, DocumentFingerprint, RecordSubject};
 
 use super::*;
+use crate::harness::transactions::{on_credit, set_credit, transaction, write_off};
 
 fn removal(institution: InstitutionId, successor: InstitutionId) -> AdminAction {
     CharterChange::Remove(Departure {
@@ -172,4 +173,27 @@ fn no_new_document_waits_for_an_institution_that_has_left() {
     assert_eq!(world.act(HF, add(1)), Committed);
     assert_eq!(world.resolve(&removal(THIRD, OTHER), &[OTHER, THIRD]), Committed);
     assert_eq!([1, 2].map(|it| world.act(HF, add(it))), [Committed, Malformed]);
+}
+
+#[test]
+fn the_successor_ends_a_debt_and_gives_no_credit() {
+    let (mut world, [ann, shop, _]) = customers();
+    resolve_version_9(&mut world, &[ONE, TWO, HF]);
+    assert_eq!(world.pay(ONE, PaymentKind::Payment, ann, shop, 100).code, Committed);
+    assert_eq!(world.act(ONE, set_credit(ann, shop, 30)), Committed);
+    let ride = transaction(ann, &[on_credit(ann, shop, 30)]);
+    assert_eq!(world.transact_all(ONE, &[ride]), [Committed]);
+    assert_eq!(world.resolve(&removal(BANK, THIRD), &[BANK, THIRD]), Committed);
+    world.settle();
+    let close = Action::SetAccountStatus(SetStatus { account: ann, status: AccountStatus::Closed });
+    for (action, code) in [
+        (set_credit(ann, shop, 1), Unauthorized),
+        (set_credit(ann, shop, 0), Committed),
+        (close.clone(), AccountNotEmpty),
+        (write_off(ann, 30, 0), Committed),
+        (close, Committed),
+    ] {
+        let codes = [OTHER, THIRD].map(|it| world.act_as(ONE, it, action.clone()));
+        assert_eq!(codes, [Unauthorized, code], "{action:?}");
+    }
 }

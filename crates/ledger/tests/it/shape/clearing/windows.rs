@@ -6,6 +6,7 @@ use tributary_ledger::clearing::ClearingEvent;
 use tributary_ledger::proof::ClearingProof;
 
 use super::*;
+use crate::harness::transactions::{from_hold, leg, transaction};
 
 impl Banks {
     fn prove(&self, viewer: Viewer, window: u64) -> Option<ClearingProof> {
@@ -279,5 +280,24 @@ fn a_hold_from_the_backup_is_captured_only_once_its_member_has_the_cover() {
             assert_eq!(it.confirm("b", BANK, AddCover(amount(200))), Committed);
         }
         assert_eq!((try_capture(&mut it), it.standing(BANK)), (Committed, (-299, 1)));
+    }
+}
+
+#[test]
+fn a_leg_on_a_hold_waits_during_a_pause_and_other_legs_need_headroom_together() {
+    let mut it = Banks::with_cover(1_000);
+    it.world.upgrade_running_chains(9);
+    let (ann, cafe, hold) = (it.ann, it.cafe, it.payment(it.ann, it.cafe, 300));
+    assert_eq!(it.send(ONE, &hold, &holding()), Held);
+    let epoch = it.restore(1);
+    let (payment, terms) = it.world.request(transaction(ann, &[from_hold(&hold, cafe, 300)]));
+    assert_eq!(it.world.send_as(OTHER, ONE, &payment, &Some(terms.clone())).code, NoHeadroom);
+    assert_eq!(it.step(AgentStep::Reconciled((epoch, 0))), Committed);
+    assert_eq!(it.standing(BANK), (0, 700));
+    assert_eq!(it.world.send_as(OTHER, ONE, &payment, &Some(terms)).code, Committed);
+    for (second, code, standing) in [(301, NoHeadroom, (-300, 700)), (300, Committed, (-1_000, 0))] {
+        let legs = [400, second].map(|minor| leg(ann, cafe, minor));
+        let (payment, terms) = it.world.request(transaction(ann, &legs));
+        assert_eq!((it.send(ONE, &payment, &Some(terms)), it.standing(BANK)), (code, standing));
     }
 }

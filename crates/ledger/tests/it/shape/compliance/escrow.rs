@@ -9,6 +9,7 @@ use tributary_ledger::AdmissionError;
 use tributary_types::PublicKey;
 
 use super::*;
+use crate::harness::transactions::{from_hold, transaction};
 
 const VALID_MS: u64 = 20_000;
 
@@ -172,4 +173,30 @@ fn older_rules_take_no_escrow() {
     let batch = batch.signed(&it.world.genesis.hash(), &institution_key(BANK));
     let refusal = AdmissionError::NeedsRules { chain: ONE, needed: 9 };
     assert_eq!(it.world.ledger(ONE).admit_batch(&batch), Err(refusal));
+}
+
+#[test]
+fn legs_on_an_escrow_need_its_document_and_its_keys_over_all_of_them() {
+    let (mut it, held) = with_escrow();
+    let [(payment, terms), (_, other)] = [20, 21].map(|second| {
+        let legs = [30, second].map(|minor| from_hold(&held, it.cafe, minor));
+        let (payment, Terms { purpose, .. }) = it.world.request(transaction(it.ann, &legs));
+        (payment, Terms { purpose, ..capture(&held, "a") })
+    });
+    let good = sign(&it, OTHER, &payment, terms.clone(), &[1, 2]);
+    let bare = Terms { document: None, ..terms.clone() };
+    for (terms, code, balance) in [
+        (terms.clone(), ApprovalMissing, 1_000),
+        (sign(&it, OTHER, &payment, terms, &[1]), ApprovalMissing, 1_000),
+        (sign(&it, OTHER, &payment, bare, &[1, 2]), ApprovalMissing, 1_000),
+        (Terms { approval: good.approval.clone(), ..other }, ApprovalMissing, 1_000),
+        (good.clone(), Committed, 950),
+        (good, Committed, 950),
+    ] {
+        let payment = Payment { id: it.world.id(), ..payment };
+        let receipt = it.world.send_as(OTHER, ONE, &payment, &Some(terms));
+        assert_eq!((receipt.code, it.has(it.ann)), (code, balance));
+    }
+    assert_eq!(it.pay_with(it.ann, it.cafe, 50, &Some(capture(&held, "b"))).code, ApprovalMissing);
+    it.finish();
 }

@@ -11,7 +11,7 @@ use tributary_types::Link;
 use super::*;
 
 /// `fixed`, and one percent.
-fn fee(merchant: AccountId, fixed: u128) -> Rule {
+pub(super) fn fee(merchant: AccountId, fixed: u128) -> Rule {
     let rate = FeeRate { merchant, fixed: amount(fixed), rate: 10_000, most: None };
     rule(Tested::Payer, pounds(), Consequence::Fee(rate))
 }

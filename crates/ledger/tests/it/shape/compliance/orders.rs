@@ -9,7 +9,7 @@ use tributary_types::Link;
 
 use super::*;
 
-fn name(id: &str) -> OrderName {
+pub(super) fn name(id: &str) -> OrderName {
     let (regulator, id) = id.split_once('/').unwrap_or(("court", id));
     OrderName { regulator: regulator.parse().unwrap(), id: id.parse().unwrap() }
 }
