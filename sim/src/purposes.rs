@@ -2,13 +2,16 @@
 //! dead ends.
 //!
 //! These checkers act as users on a copy of a run's last state. They judge only outcomes and balances,
-//! and use neither the model nor the ledger's rulings. Each one fails under version 8 of the rules, or
-//! with the program of release 0.3.
+//! and use neither the model nor the ledger's rulings. Each one finds a fault of release 0.3, or guards
+//! something that came later.
 
 pub mod backups;
 pub mod barriers;
+pub mod escrow;
 pub mod exits;
+pub mod orders;
 pub mod refusals;
+mod requests;
 mod sandbox;
 mod verbs;
 
@@ -23,12 +26,16 @@ type Checked<T = ()> = Result<T, String>;
 /// It gets a prepared sandbox of its own, and the amount of its payments.
 pub type Checker = fn(&mut Sandbox, u128) -> Result<(), String>;
 
-const CHECKERS: [(&str, Checker); 5] = [
+const CHECKERS: [(&str, Checker); 9] = [
     ("purposes: exits", exits::check),
     ("purposes: refusals", refusals::cost_nothing),
     ("purposes: shards", refusals::ignore_shards),
     ("purposes: embargo", barriers::embargo),
     ("purposes: blocked", barriers::blocked),
+    ("purposes: whole", orders::whole),
+    ("purposes: reversed once", orders::reversed_once),
+    ("purposes: credit", orders::credit),
+    ("purposes: escrow", escrow::check),
 ];
 const BACKUPS: &str = "purposes: backups";
 /// Times the run's calm.

@@ -9,9 +9,7 @@ use tributary_chain::policy::PolicyId;
 use tributary_chain::policy::release::Release;
 use tributary_chain::policy::rule::{Conditions, Tested};
 use tributary_chain::regulator::Measure;
-use tributary_chain::resolution::AdminAction;
-use tributary_chain::set_rules::{SetRules, TermLimits};
-use tributary_chain::terms::{Leg, Purpose};
+use tributary_chain::terms::{Funding, Leg, Purpose};
 use tributary_chain::{Action, Body};
 use tributary_ledger::compliance::ComplianceView;
 use tributary_ledger::outcome::Subject;
@@ -23,15 +21,11 @@ use tributary_types::{
     PaymentKind,
 };
 
-use super::verbs::{Clause, HOUR_MS, PROBE, enacting, fee_for, refusing};
+use super::verbs::{Clause, FUNDS, HOLD, PROBE, enacting, fee_for, refusing};
 use super::{Checked, Sandbox};
 use crate::check::outcomes::{is_added_leg, with_terms};
 use crate::cluster::{BANK, SHOPS};
 use crate::features::compliance::workload::{in_force, name};
-
-/// More than all movements need.
-const FUNDS: u128 = 10_000;
-const HOLD: Purpose = Purpose::Hold { duration_ms: HOUR_MS };
 
 /// From an account of [`SHOPS`] to one of [`BANK`].
 type Movement = (AccountId, AccountId, Way);
@@ -45,6 +39,9 @@ enum Way {
     Capture(PaymentId),
     /// With the owner of its policy.
     Fee(Option<InstitutionId>),
+    TransactionLeg(Funding),
+    /// A leg that pays with half the income of the leg before.
+    PassedOn,
 }
 
 /// All four accounts are of [`SHOPS`].
@@ -62,9 +59,11 @@ struct Scene {
 pub fn embargo(it: &mut Sandbox, amount: u128) -> Result<(), String> {
     let mut scene = Scene::new(it, amount)?;
     let merchant = it.merchant(BANK, PROBE, 0)?;
-    let hold = it.payment(scene.customer, merchant, amount)?;
-    it.send(&hold, HOLD)?;
-    scene.movements.push((scene.customer, merchant, Way::Capture(hold.id)));
+    let hold = it.hold(scene.customer, merchant, 2 * amount, HOLD)?;
+    scene.movements.push((scene.customer, merchant, Way::Capture(hold)));
+    if has_transactions(it) {
+        scene.movements.push((scene.customer, merchant, Way::TransactionLeg(Funding::Hold(hold))));
+    }
     let mut open = it.clone();
     it.enact(None, embargo_clauses())?;
     for &movement in &scene.movements {
@@ -97,9 +96,7 @@ impl Scene {
     fn new(it: &mut Sandbox, amount: u128) -> Checked<Self> {
         it.clear()?;
         let [near, far] = it.shards();
-        // The run's limits may allow no hold.
-        let (version, limits) = (it.hf().rules_version(), Some(TermLimits::default()));
-        it.govern(AdminAction::SetRules(SetRules { chain: near.chain, version, limits }))?;
+        it.reset_limits(near.chain)?;
         let mut open = |sponsor, shard| it.customer(sponsor, PROBE, shard, FUNDS);
         let (customer, donor) = (open(SHOPS, near)?, open(SHOPS, near)?);
         let (neighbour, distant) = (open(BANK, near)?, open(BANK, far)?);
@@ -117,6 +114,12 @@ impl Scene {
         movements.push((shop, neighbour, Way::Payout));
         let ways = [Way::SecondLeg, Way::HoldAndCapture, Way::Fee(Some(SHOPS)), Way::Fee(None)];
         movements.extend(ways.map(|way| (customer, merchant, way)));
+        if has_transactions(it) {
+            let ways = [Way::TransactionLeg(Funding::Balance), Way::PassedOn];
+            for (payer, payee) in [customer, shop].into_iter().flat_map(|it| [(it, merchant), (it, neighbour)]) {
+                movements.extend(ways.map(|way| (payer, payee, way)));
+            }
+        }
         Ok(Self { customer, shop, donor, till, movements, amount })
     }
 
@@ -146,6 +149,11 @@ impl Scene {
                 it.send(&payment, Purpose::Capture(hold.id))?;
             }
             Way::Capture(hold) => _ = it.send(&payment, Purpose::Capture(hold))?,
+            Way::TransactionLeg(funding) => _ = it.transact(&[(debit, credit, self.amount, funding)])?,
+            Way::PassedOn => {
+                let income = (self.donor, debit, 2 * self.amount, Funding::Balance);
+                it.transact(&[income, (debit, credit, self.amount, Funding::Balance)])?;
+            }
             Way::Fee(owner) => {
                 let policy = it.enact(owner, vec![fee_for(credit)])?;
                 it.pay(debit, self.till, self.amount)?;
@@ -154,6 +162,10 @@ impl Scene {
         }
         Ok(it.wealth(watched) != before)
     }
+}
+
+fn has_transactions(it: &Sandbox) -> bool {
+    it.hf().rules_version() > RULES_OF_THIRD_RELEASE
 }
 
 fn embargo_clauses() -> Vec<Clause> {
@@ -220,6 +232,7 @@ impl Embargo {
                 Some(Link::LegOf(first) | Link::FeeOf(first) | Link::ExchangeOf(first)) => {
                     is_added_leg(receipt) && accepted.contains(&first)
                 }
+                Some(Link::PartOf(first) | Link::ReversalIn(first)) => accepted.contains(&first),
                 _ => false,
             };
             if is_new

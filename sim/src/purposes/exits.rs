@@ -2,6 +2,8 @@
 //!
 //! Under a charter, one member leaves first, with a policy, a limit and a court order in its way.
 
+use std::collections::BTreeSet;
+
 use tributary_chain::charter::CharterChange;
 use tributary_chain::clearing::{AgentStep, Wire, WirePurpose};
 use tributary_chain::membership::Departure;
@@ -9,9 +11,9 @@ use tributary_chain::operation::{FloatPolicy, SetFloat};
 use tributary_chain::policy::rule::{Conditions, Tested};
 use tributary_chain::regulator::Measure;
 use tributary_chain::signers::{KeySignature, Signers, SignersChange, SignersOrder};
-use tributary_chain::terms::Purpose;
+use tributary_chain::terms::{Purpose, Terms};
 use tributary_chain::{AccountStatus, Action};
-use tributary_ledger::AccountView;
+use tributary_ledger::{AccountView, Hold, Ledger};
 use tributary_ledger::clearing::Viewer;
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::limits::{GRANT_KEPT_MS, PAYMENT_AMOUNT_MAX, RECALL_MS};
@@ -33,6 +35,10 @@ pub fn check(it: &mut Sandbox, amount: u128) -> Result<(), String> {
     it.clear()?;
     // A refused step matters only if money stays, and then it explains why.
     let mut refused = remove_third(it, amount)?;
+    let lines = it.active_ledgers().flat_map(Ledger::credit_lines);
+    for account in BTreeSet::from_iter(lines.map(|line| line.account)) {
+        refused.extend(it.write_off(account).err());
+    }
     for customer in it.customers() {
         refused.extend(free_customer(it, &customer).err());
     }
@@ -101,8 +107,7 @@ fn free_customer(it: &mut Sandbox, customer: &AccountView) -> Checked {
     let account = customer.account;
     let held = it.home(account).holds_of(account, None, usize::MAX);
     for hold in held.into_iter().flat_map(|held| held.holds) {
-        let void = it.payment(account, hold.merchant, hold.amount.get())?;
-        it.send(&void, Purpose::Void(hold.id))?;
+        void(it, &hold)?;
     }
     if customer.status == AccountStatus::Frozen {
         it.set_status(account, AccountStatus::Open)?;
@@ -123,6 +128,21 @@ fn free_customer(it: &mut Sandbox, customer: &AccountView) -> Checked {
         order.signatures = keys.map(|key| KeySignature::new(&key, &message)).collect();
     }
     it.act_on(account, &Action::ChangeSigners(Box::new(order)))
+}
+
+/// All keys of an escrow sign.
+fn void(it: &mut Sandbox, hold: &Hold) -> Checked {
+    let (sender, escrow) = (it.sender_for(hold.merchant), it.home(hold.payer).escrow(hold.payer, hold.id));
+    if escrow.is_some() {
+        it.reset_limits(it.home(hold.payer).chain())?;
+    }
+    let payment = it.payment(hold.payer, hold.merchant, hold.amount.get())?;
+    let mut request = (payment, Terms::new(None, Purpose::Void(hold.id)));
+    if let Some((_, escrow)) = escrow {
+        let is_named = |number: &u32| escrow.signers.keys.contains(&owner_key(*number).public());
+        request = it.approved(sender, request, &Vec::from_iter((0..OWNERS_MAX).filter(is_named)));
+    }
+    it.send_as(sender, &[request]).map(drop)
 }
 
 /// The court lifts the blocks of dismissed regulators at once, and its own only after a seizure.

@@ -5,10 +5,12 @@ use std::rc::Rc;
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
+use tributary_chain::terms::ProvedPayment;
 use tributary_chain::{Batch, Body, Certificate, ClockReport, Header};
+use tributary_ledger::outcome::Subject;
 use tributary_ledger::shape::ChainStatus;
-use tributary_ledger::{BlockResult, Genesis, InlineVerifier, Ledger};
-use tributary_types::{ChainId, Domain, Encode as _, OutcomeCode, PaymentId, PublicKey, TimeMs};
+use tributary_ledger::{BlockOutcomes, BlockResult, Genesis, InlineVerifier, Ledger};
+use tributary_types::{Amount, ChainId, Domain, Encode as _, OutcomeCode, PaymentId, PublicKey, TimeMs};
 
 use super::Checked;
 use crate::cluster::{institution_key, validator_key};
@@ -32,6 +34,8 @@ pub struct Sandbox {
     /// The numbers of the governing keys that have been derived so far.
     pub(super) governing_keys: BTreeMap<PublicKey, u64>,
     late: BTreeMap<(ChainId, PaymentId), OutcomeCode>,
+    /// The place among `blocks` of the last one with a batch, and its outcomes.
+    submitted: (usize, BlockOutcomes),
     serial: u64,
 }
 
@@ -49,9 +53,9 @@ impl Sandbox {
         let newest = ledgers.values().map(|it| it.header().time).fold(genesis.created, Ord::max);
         // From then on, no former owner of a slot can know a new id.
         let now = newest.plus_ms(genesis.parameters.id_window_ahead_ms + REST_MS);
-        let (blocks, governing_keys, late) = Default::default();
+        let (blocks, governing_keys, late, submitted) = Default::default();
         let mut it =
-            Self { genesis, ledgers, active, now, blocks, governing_keys, late, serial: 0 };
+            Self { genesis, ledgers, active, now, blocks, governing_keys, late, submitted, serial: 0 };
         it.follow_clock();
         it
     }
@@ -74,18 +78,43 @@ impl Sandbox {
         PaymentId::new(self.now, std::array::from_fn(|at| entropy.as_bytes()[at]))
     }
 
-    /// Executes a batch whose only item has this id, and returns its final outcome.
+    /// Executes a batch whose first item has this id, and returns its final outcome.
     pub(super) fn submit(&mut self, batch: Batch, id: PaymentId) -> Checked<OutcomeCode> {
         let (chain, key) = (batch.chain, institution_key(batch.institution, 0));
         let batches = vec![batch.signed(self.hf().cluster(), &key)];
-        let first =
-            self.block(chain, Body { batches, ..Body::default() }).outcomes.receipts[0].code;
+        let outcomes = self.block(chain, Body { batches, ..Body::default() }).outcomes;
+        let first = outcomes.receipts[0].code;
+        self.submitted = (self.blocks.len() - 1, outcomes);
         self.relay()?;
         if !first.is_pending() {
             return Ok(first);
         }
         let last = self.wait_for(|it| Ok(it.late.get(&(chain, id)).copied()))?;
         last.ok_or_else(|| format!("payment {id} stays {first:?}"))
+    }
+
+    /// The detail of the first receipt of the last batch.
+    pub(super) fn first_detail(&self) -> Amount {
+        self.submitted.1.receipts[0].detail
+    }
+
+    /// Proves all payments in the block of the last batch.
+    pub(super) fn proofs(&self) -> Vec<ProvedPayment> {
+        let ((header, body), outcomes) = (&*self.blocks[self.submitted.0], &self.submitted.1);
+        let (tree, certificate) = (outcomes.tree(body), self.certify(header));
+        let proofs = (0..).zip(outcomes.iter(body)).filter_map(|(index, (subject, receipt))| {
+            let Subject::Payment(record) = subject else { return None };
+            Some(ProvedPayment {
+                record: *record,
+                receipt: *receipt,
+                path: tree.path(index)?,
+                tree: tree.commitment(),
+                header: header.clone(),
+                descendants: Vec::new(),
+                certificate: certificate.clone(),
+            })
+        });
+        proofs.collect()
     }
 
     /// Lets time pass between the attempts. Returns `None` if none has a result in time.
@@ -153,6 +182,14 @@ impl Sandbox {
         Err("the messages never end".to_owned())
     }
 
+    fn certify(&self, header: &Header) -> Certificate {
+        let (chain, ledger) = (header.chain, &self.ledgers[&header.chain]);
+        let (validators, hash) = (ledger.validators(), header.hash(ledger.cluster()));
+        let signers = (0..).zip(&validators.numbers).take(validators.set.quorum());
+        let votes = signers.map(|(index, it)| Vote::sign(index, &validator_key(chain, *it), &hash));
+        Certificate::new(votes.collect())
+    }
+
     /// Delivers new messages and acknowledgements, if there are any.
     fn carry(&mut self, from: ChainId, to: ChainId) -> Checked {
         let end = |own: ChainId, peer: ChainId| {
@@ -166,13 +203,10 @@ impl Sandbox {
             return Ok(());
         }
         let ledger = &self.ledgers[&from];
-        let (validators, hash) = (ledger.validators(), ledger.header().hash(ledger.cluster()));
-        let signers = (0..).zip(&validators.numbers).take(validators.set.quorum());
-        let votes = signers.map(|(index, it)| Vote::sign(index, &validator_key(from, *it), &hash));
         let outgoing = ledger.outgoing(to, target.received, DELIVERY_BYTES_MAX);
         let outgoing = outgoing.ok_or("messages were dropped before they arrived")?;
         let delivery =
-            outgoing.certified(ledger.header().clone(), Certificate::new(votes.collect()));
+            outgoing.certified(ledger.header().clone(), self.certify(ledger.header()));
         let mut result = self.block(to, Body { deliveries: vec![delivery], ..Body::default() });
         let taken = result.deliveries.remove(0);
         taken.map(drop).map_err(|error| format!("chain {to} refuses chain {from}: {error}"))

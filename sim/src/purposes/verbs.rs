@@ -13,16 +13,17 @@ use tributary_chain::policy::{PolicyId, PolicyVersion};
 use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::regulator::{Measure, Order, OrderName, Regulator, SignedOrder};
 use tributary_chain::resolution::{AdminAction, Ballot};
+use tributary_chain::set_rules::{SetRules, TermLimits};
 use tributary_chain::signers::{KeySignature, Signers};
 use tributary_chain::terms::{PaymentTerms, Purpose, Terms, owner_message};
 use tributary_chain::{AccountStatus, Action, Batch, Operation};
 use tributary_ledger::{AccountView, Ledger};
 use tributary_routing::{route_account, routing_account};
-use tributary_types::OutcomeCode::{Committed, NoHeadroom, Unauthorized};
+use tributary_types::OutcomeCode::{Committed, Held, NoHeadroom, Unauthorized};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountClass, AccountId, AccountName, Amount, AssetId, ChainId, InstitutionId, OutcomeCode,
-    PaymentKind, PaymentRecord, Reference, SigningKey, Slot, SlotRange,
+    PaymentId, PaymentKind, PaymentRecord, Reference, SigningKey, Slot, SlotRange,
 };
 
 use super::{Checked, Sandbox};
@@ -35,8 +36,12 @@ pub(super) const PROBE: AssetId = AssetId::new(77);
 pub(super) const COURT: &str = "court";
 pub(super) const FEE: u128 = 2;
 pub(super) const HOUR_MS: u64 = 3_600_000;
+/// More than all payments of one account need.
+pub(super) const FUNDS: u128 = 10_000;
+pub(super) const HOLD: Purpose = Purpose::Hold { duration_ms: HOUR_MS };
 const GOVERNING_KEYS_MAX: u64 = 1 << 16;
 
+pub(super) type Request = (Payment, Terms);
 /// A rule without its name.
 pub(super) type Clause = (Tested, Conditions, Consequence);
 
@@ -111,6 +116,12 @@ impl Sandbox {
         self.govern(AdminAction::Register(RegistryChange::Asset(tributary_testing::asset(
             PROBE, "X-77",
         ))))
+    }
+
+    /// The run's limits may allow no hold, key or refund.
+    pub(super) fn reset_limits(&mut self, chain: ChainId) -> Checked {
+        let (version, limits) = (self.hf().rules_version(), Some(TermLimits::default()));
+        self.govern(AdminAction::SetRules(SetRules { chain, version, limits }))
     }
 
     /// The operator orders the action, or all members vote for it.
@@ -260,23 +271,38 @@ impl Sandbox {
         Ok(Payment { id, kind, debit, credit, amount, asset, reference: Reference([0; 16]) })
     }
 
-    /// Returns the final outcome. Only owners with the first owner key can sign.
+    /// Returns the final outcome.
     pub(super) fn send(&mut self, payment: &Payment, purpose: Purpose) -> Checked<OutcomeCode> {
-        let (Payment { debit, credit, id, .. }, record) = (*payment, PaymentRecord::from(payment));
-        let ordering = if purpose.named_hold().is_some() { credit } else { debit };
-        let ledger = self.home(routing_account(debit, credit));
-        let mut batch = Batch {
-            payments: vec![record],
-            ..Batch::empty(ledger.chain(), self.sender_for(ordering))
-        };
-        let terms = (!matches!(purpose, Purpose::Plain)).then(|| Terms::new(None, purpose));
-        if ledger.signers(ordering).is_some() {
-            let signature =
-                owner_key(0).sign(&owner_message(ledger.cluster(), &record, terms.as_ref()));
-            batch.owner_signatures.push(OwnerSignature { payment: 0, signature });
+        let ordering = if purpose.named_hold().is_some() { payment.credit } else { payment.debit };
+        self.send_as(self.sender_for(ordering), &[(*payment, Terms::new(None, purpose))])
+    }
+
+    /// Sends one batch to the chain of the first request, and returns that one's final outcome. Only
+    /// owners with the first owner key can sign.
+    pub(super) fn send_as(&mut self, sender: InstitutionId, requests: &[Request]) -> Checked<OutcomeCode> {
+        let (first, terms) = &requests[0];
+        let named = terms.purpose.transaction().map(|it| it.account);
+        let ledger = self.home(named.unwrap_or_else(|| routing_account(first.debit, first.credit)));
+        let mut batch = Batch::empty(ledger.chain(), sender);
+        for (index, (payment, terms)) in (0..).zip(requests) {
+            let record = PaymentRecord::from(payment);
+            let given = (*terms != Terms::default()).then_some(terms);
+            if terms.purpose.named_hold().is_none() && ledger.signers(payment.debit).is_some() {
+                let signature = owner_key(0).sign(&owner_message(ledger.cluster(), &record, given));
+                batch.owner_signatures.push(OwnerSignature { payment: index, signature });
+            }
+            batch.payments.push(record);
+            batch.terms.extend(given.map(|it| PaymentTerms { payment: index, terms: it.clone() }));
         }
-        batch.terms.extend(terms.map(|terms| PaymentTerms { payment: 0, terms }));
-        self.submit(batch, id)
+        self.submit(batch, first.id)
+    }
+
+    pub(super) fn hold(&mut self, payer: AccountId, merchant: AccountId, amount: u128, purpose: Purpose) -> Checked<PaymentId> {
+        let hold = self.payment(payer, merchant, amount)?;
+        match self.send(&hold, purpose)? {
+            Held => Ok(hold.id),
+            code => Err(format!("{code:?} for the hold {hold:?}")),
+        }
     }
 
     /// Retries while headroom may be on its way.

@@ -1,4 +1,4 @@
-//! Each checker of a purpose finds the fault of release 0.3, and none under version 9 of the rules.
+//! The checkers of purposes find the faults of release 0.3, and none under version 9 of the rules.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use tributary_chain::set_rules::SetRules;
 use tributary_chain::trust::CaCertificate;
 use tributary_ledger::{Genesis, InlineVerifier, Ledger};
 use tributary_sim::cluster::{BANK, Cluster, SHOPS, THIRD, governing_key, institution_key};
-use tributary_sim::purposes::{Checker, Sandbox, backups, barriers, exits, refusals};
+use tributary_sim::purposes::{Checker, Sandbox, backups, barriers, escrow, exits, orders, refusals};
 use tributary_sim::scenario::{Overrides, Scenario};
 use tributary_types::ChainId;
 
@@ -77,6 +77,26 @@ fn nothing_crosses_an_embargo() {
 #[test]
 fn no_blocked_amount_leaves() {
     fails_only_under_8(barriers::blocked, "has left");
+}
+
+#[test]
+fn an_order_is_booked_whole_or_not_at_all() {
+    assert_eq!(orders::whole(&mut consortium(9), 80), Ok(()));
+}
+
+#[test]
+fn a_payment_comes_back_once() {
+    assert_eq!(orders::reversed_once(&mut consortium(9), 80), Ok(()));
+}
+
+#[test]
+fn credit_stays_within_its_limit_and_is_repaid() {
+    assert_eq!(orders::credit(&mut consortium(9), 80), Ok(()));
+}
+
+#[test]
+fn only_keys_or_time_end_an_escrow() {
+    assert_eq!(escrow::check(&mut consortium(9), 80), Ok(()));
 }
 
 #[test]
