@@ -88,6 +88,10 @@ impl Client {
         let cause = match (receipt.detail(), receipt.code) {
             // The first use may have moved money.
             (_, OutcomeCode::IdReused | OutcomeCode::KeyReused) => return,
+            // The chain gives zero also for a balance that it keeps private.
+            (Detail::Available(available), _) if available.is_zero() => {
+                "a payer's money does not cover its leg in its turn".to_owned()
+            }
             (Detail::Available(available), _) => format!(
                 "a payer has {} available, which does not cover its leg in its turn",
                 self.money(available, request.payment().asset)

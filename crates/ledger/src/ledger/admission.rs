@@ -224,6 +224,7 @@ fn check_batch_limits(batch: &Batch) -> Result<TermsSummary, AdmissionError> {
     if !terms.is_in_order {
         return Err(AdmissionError::Terms);
     }
+    // This also bounds the signatures in terms, and the keys of escrows.
     check_count("bytes of terms", terms.bytes_max, BATCH_TERMS_BYTES_MAX)?;
     // Each quote counts as an additional leg.
     if terms.further_legs == 0 && terms.needed_version <= RULES_OF_THIRD_RELEASE {

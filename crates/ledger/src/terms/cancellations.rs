@@ -8,6 +8,7 @@ use tributary_chain::terms::Terms;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Receipt};
 
 use super::{KeptKey, KeyScope};
+use super::transactions::{checked_legs, sponsored_party};
 use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::{ChainState, Ledger};
@@ -49,7 +50,10 @@ impl Ledger {
     ) -> Result<AccountId, Refusal> {
         let (payment, core) = (context.payment, &self.core);
         if let Some(transaction) = terms.purpose.transaction() {
-            return core.check_home(transaction.account).map(|()| transaction.sender());
+            // Else anybody could give another's record a final refusal, on any chain.
+            checked_legs(payment, transaction)?;
+            core.check_home(transaction.account)?;
+            return Ok(sponsored_party(&transaction.legs[transaction.submitted()]));
         }
         match (Movement::of(payment)?, &self.chain_state) {
             // The slot was checked before the id, and a migrated customer keeps its old issuer.

@@ -6,9 +6,9 @@
 //!
 //! Each step checks all legs before the next begins. This order is part of consensus.
 
-use tributary_chain::terms::{Funding, TransactionTerms};
+use tributary_chain::terms::{Funding, TransactionLeg, TransactionTerms};
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, OutcomeCode, PaymentKind, Receipt};
+use tributary_types::{AccountId, Amount, Detail, OutcomeCode, PaymentKind, Receipt};
 
 use super::{Approvers, Hold};
 use crate::execute::block::Block;
@@ -31,24 +31,57 @@ impl Ledger {
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
         let (core, chain, own) = (&mut self.core, &mut self.chain_state, context.payment);
-        ensure(terms.check().is_ok(), OutcomeCode::Malformed)?;
-        let legs = terms.payments(own.id, own.asset, own.reference);
-        ensure(legs.get(terms.submitted()) == Some(own), OutcomeCode::Malformed)?;
+        let legs = checked_legs(own, terms)?;
         core.check_home(terms.account)?;
         let checked = core.check_legs(context, terms, &legs).and_then(|()| {
             let holds = core.check_held_legs(block, context, terms, &legs)?;
             let sums = core.check_reversal(terms, &legs, is_proved, block.time)?;
             Ok((chain.permit_transaction(core, block, context, terms, &legs, &holds)?, sums))
         });
-        let (permit, sums) = checked.inspect_err(|refusal| {
+        let (permit, sums) = checked.map_err(|refusal| {
             // The client repeats the transaction, and must find none of its legs overtaken.
             if refusal.code == OutcomeCode::NoHeadroom {
                 legs.iter().for_each(|leg| core.postpone(leg));
             }
+            if would_leak(refusal, own, &legs) { refusal.code.into() } else { refusal }
         })?;
         let receipt = chain.book_transaction(core, block, permit, fingerprint);
         sums.into_iter().for_each(|sum| core.keep_refunded(sum));
         Ok(receipt)
+    }
+}
+
+/// The legs as payments, if the terms are well formed and `own` is their submitted leg.
+pub(super) fn checked_legs(
+    own: &Payment,
+    terms: &TransactionTerms,
+) -> Result<Vec<Payment>, Refusal> {
+    ensure(terms.check().is_ok(), OutcomeCode::Malformed)?;
+    let legs = terms.payments(own.id, own.asset, own.reference);
+    ensure(legs.get(terms.submitted()) == Some(own), OutcomeCode::Malformed)?;
+    Ok(legs)
+}
+
+/// The account for which the sender of this leg must act.
+pub(super) const fn sponsored_party(leg: &TransactionLeg) -> AccountId {
+    if matches!(leg.funding, Funding::Hold(_)) { leg.payee } else { leg.payer }
+}
+
+/// Nodes show a balance, rule or fee to all who may read that side of the record `own`. Returns whether
+/// the detail can be that of an account which one of them may not read. A merchant reads only itself.
+#[cold]
+fn would_leak(refusal: Refusal, own: &Payment, legs: &[Payment]) -> bool {
+    let covers = |side: AccountId, it| side == it || side.is_user() && side.has_sponsor_of(it);
+    match (Receipt::from(refusal).detail(), refusal.code) {
+        // A paying customer can receive a loan.
+        (Detail::Rule(_), OutcomeCode::CreditAccountFrozen) => {
+            let mut parties = legs.iter().flat_map(|leg| [leg.debit, leg.credit]);
+            parties.any(|it| it.is_user() && !covers(own.credit, it))
+        }
+        (Detail::Available(_) | Detail::Rule(_) | Detail::Fee(_), _) => {
+            legs.iter().any(|leg| !covers(own.debit, leg.debit))
+        }
+        _ => false,
     }
 }
 
@@ -62,9 +95,7 @@ impl Core {
     ) -> Result<(), Refusal> {
         let own = context.payment;
         for leg in &terms.legs {
-            let is_held = matches!(leg.funding, Funding::Hold(_));
-            let sponsored = if is_held { leg.payee } else { leg.payer };
-            self.check_sponsor_or_successor(context.institution, sponsored)?;
+            self.check_sponsor_or_successor(context.institution, sponsored_party(leg))?;
         }
         self.check_asset(own.asset)?;
         for payment in legs {

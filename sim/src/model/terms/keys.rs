@@ -1,6 +1,6 @@
 //! Callers' keys: the first outcome answers every later payment with the key. Used quotes are kept among them.
 
-use tributary_chain::terms::{CallerKey, Funding, Terms};
+use tributary_chain::terms::{CallerKey, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountClass, AccountId, ChainId, Domain, InstitutionId, OutcomeCode, PaymentId, PaymentKind,
@@ -178,10 +178,7 @@ impl Chain {
     /// Checks the chain, and returns the account for which the sender must act.
     fn party_to_cancel(&self, signed: SignedPayment<'_>, terms: &Terms) -> Result<AccountId, Refused> {
         if let Some(it) = terms.purpose.transaction() {
-            self.check_chain_of(it.account)?;
-            let unheld = it.legs.iter().find(|leg| !matches!(leg.funding, Funding::Hold(_)));
-            let first_payee = it.legs.first().map_or(it.account, |leg| leg.payee);
-            return Ok(unheld.map_or(first_payee, |leg| leg.payer));
+            return self.party_of_record(&signed.payment, it);
         }
         let (payment, payer) = (signed.payment, between_ends(signed).debit);
         check_shape(&payment, self.is_hf())?;

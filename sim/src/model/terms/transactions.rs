@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use tributary_chain::terms::{Funding, TransactionLeg, TransactionTerms};
 use tributary_types::AccountClass::{Hf, Issuer, User};
 use tributary_types::OutcomeCode::{
-    AmountOverflow, HoldNotOpen, IdReused, Malformed, NoHeadroom, Unauthorized, WrongChain,
+    AmountOverflow, ApprovalMissing, CreditAccountFrozen, FeeAboveMaximum, HoldNotOpen, IdReused,
+    InsufficientFunds, Malformed, NoHeadroom, PolicyRefused, Unauthorized, WrongChain,
 };
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Link, PaymentKind, Receipt};
@@ -29,7 +30,14 @@ impl Chain {
         if outcome.is_err_and(|it| it.code == NoHeadroom) {
             legs.iter().for_each(|(leg, _)| self.postpone(leg));
         }
-        outcome
+        outcome.map_err(|it| if is_private(it, &signed.payment, &legs) { it.code.into() } else { it })
+    }
+
+    /// Checks form and chain, and returns the account for which the sender of the submitted leg must act.
+    pub(super) fn party_of_record(&self, own: &Payment, terms: &TransactionTerms) -> Result<AccountId, Refused> {
+        let legs = legs_of(own, terms).ok_or(Malformed)?;
+        self.check_chain_of(terms.account)?;
+        Ok(if legs.iter().any(|it| it.0 == *own && is_held(it.1)) { own.credit } else { own.debit })
     }
 
     fn run_legs(&mut self, signed: SignedPayment<'_>, terms: &TransactionTerms, legs: &[Leg]) -> Result<Receipt, Refused> {
@@ -69,7 +77,7 @@ impl Chain {
     }
 
     /// A customer's transaction runs on its user chain, and a merchant's on the HF chain.
-    pub(super) fn check_chain_of(&self, account: AccountId) -> Result<(), Refused> {
+    fn check_chain_of(&self, account: AccountId) -> Result<(), Refused> {
         match (account.class(), self.is_hf()) {
             (User, false) | (Hf, true) => self.check_home(account),
             _ => Err(WrongChain.into()),
@@ -134,6 +142,18 @@ impl Chain {
         funds.drawn_floats().for_each(|it| self.spend_grant(it.id, it.need));
         linked(receipt.expect("the record is one of the legs"), link)
     }
+}
+
+/// Whether the detail may tell a reader of the record about an account that is not its own.
+fn is_private(refused: Refused, own: &Payment, legs: &[Leg]) -> bool {
+    let payers = legs.iter().map(|it| it.0.debit);
+    let parties = payers.clone().chain(legs.iter().map(|it| it.0.credit));
+    let (side, tested): (_, Vec<_>) = match refused.code {
+        InsufficientFunds | PolicyRefused | ApprovalMissing | FeeAboveMaximum => (own.debit, payers.collect()),
+        CreditAccountFrozen => (own.credit, parties.filter(|it| it.is_user()).collect()),
+        _ => return false,
+    };
+    tested.iter().any(|it| if side.is_user() { it.institution() != side.institution() } else { *it != side })
 }
 
 const fn is_held(funding: Funding) -> bool {

@@ -71,7 +71,7 @@ impl Chain {
                 let number = u16::try_from(legs.len() + funds.loans.len()).expect("legs are few");
                 let loan = self.cover_by_loan(funds.purse(leg.debit), id.leg(number), &leg).ok_or(short)?;
                 if !loan.amount.is_zero() {
-                    self.draw(funds.purse(loan.debit), loan.amount.get(), Funding::Balance)?;
+                    self.draw(funds.purse(loan.debit), loan.amount.get(), Funding::Balance).or(Err(short))?;
                     funds.loans.insert(place, loan);
                 }
             }
