@@ -119,11 +119,8 @@ impl Archive {
     }
 
     fn list(&mut self, block: &Arc<CertifiedBlock>) {
-        for (index, (subject, receipt)) in (0..).zip(block.block.outcomes.iter(&block.body)) {
-            let Subject::Payment(record) = subject else { continue };
-            let Ok(payment) = record.parse() else { continue };
-            let archived =
-                ArchivedPayment { payment, receipt: *receipt, block: Arc::clone(block), index };
+        for archived in payments_in(block) {
+            let (payment, receipt) = (archived.payment, archived.receipt);
             if receipt.code.is_committed() && receipt.link() == Some(Link::ExchangeOf(payment.id)) {
                 self.exchanges.push(archived.clone());
             }
@@ -138,7 +135,20 @@ impl Archive {
     }
 }
 
+fn payments_in(block: &Arc<CertifiedBlock>) -> impl Iterator<Item = ArchivedPayment> {
+    (0..).zip(block.block.outcomes.iter(&block.body)).filter_map(move |(index, (subject, receipt))| {
+        let Subject::Payment(record) = subject else { return None };
+        let payment = record.parse().ok()?;
+        Some(ArchivedPayment { payment, receipt: *receipt, block: Arc::clone(block), index })
+    })
+}
+
 impl ArchivedPayment {
+    #[must_use]
+    pub fn all_of_block(&self) -> Vec<Self> {
+        payments_in(&self.block).collect()
+    }
+
     #[must_use]
     pub fn is_committed_redeem(&self) -> bool {
         self.payment.kind == PaymentKind::Redeem && self.receipt.code.is_committed()

@@ -19,9 +19,11 @@
 //! | status | the SDK's verdict on a payment is what its chain decided |
 //! | rules | only the operator or a resolution changes the rules; no block before the upgrade contains terms |
 //! | keys | a key executes once while it is kept; other content is refused |
-//! | refunds | the refunds of a payment never exceed it, and it was committed |
-//! | holds | captures never exceed a hold; held money is not spent; holds end |
+//! | refunds | the refunds and reversals of a payment never exceed it, and it was committed |
+//! | holds | captures never exceed a hold; held money is not spent; holds end; an escrow needs its keys |
 //! | splits | a split pays all of its legs or none |
+//! | transactions | a transaction books all of its legs or none, in one slot, for its payers' institution |
+//! | credit | a debt is its loans less repayments and write-offs; no loan passes the limit |
 //! | exchanges | a quote pays once, over all chains; all legs commit or all come back; refunds are bounded |
 //! | added legs | a fee has its payment, and stays within the signed maximum; an order seizes once |
 //! | clearing | no debt exceeds its cover, no supply its maximum; windows are exact; a wire counts once |
@@ -61,6 +63,7 @@ mod certificates;
 mod channels;
 mod concluded;
 mod conservation;
+mod credit;
 mod durability;
 mod evidence;
 mod liveness;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tributary_chain::resolution::AdminAction;
-use tributary_chain::terms::Terms;
+use tributary_chain::terms::{Terms, TransactionTerms};
 use tributary_chain::{Action, Operation};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -11,6 +11,7 @@ use tributary_types::{
 };
 
 use crate::archive::Archive;
+use crate::check::outcomes::payments_of;
 
 pub type OrderNumber = u32;
 
@@ -47,6 +48,17 @@ impl Order {
     pub fn payment(&self) -> Option<Payment> {
         let Item::Pay(record, _) = &self.item else { return None };
         record.parse().ok()
+    }
+
+    /// Its payment, or all legs of its transaction.
+    #[must_use]
+    pub fn payments(&self) -> Vec<Payment> {
+        self.payment().map(|it| payments_of(&it, self.terms.as_deref())).unwrap_or_default()
+    }
+
+    #[must_use]
+    pub fn transaction(&self) -> Option<&TransactionTerms> {
+        self.terms.as_ref()?.purpose.transaction()
     }
 
     /// The time in its id.

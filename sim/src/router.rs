@@ -11,7 +11,7 @@ use std::num::NonZero;
 use std::time::Duration;
 
 use tributary_chain::batch::OwnerSignature;
-use tributary_chain::terms::PaymentTerms;
+use tributary_chain::terms::{PaymentTerms, TRANSACTION_LEGS_MAX};
 use tributary_decisions::router::quota::Quota;
 use tributary_decisions::router::redirects::{Next, Redirects};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
@@ -24,6 +24,7 @@ use tributary_wire::router::RouterError;
 
 use self::batches::{Origin, PendingBatch};
 use self::trust::{KnownChain, TRUST_TASK};
+use crate::check::outcomes::routed_by;
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::faults::liars;
@@ -112,7 +113,10 @@ impl Router {
         for number in orders {
             let Some(order) = context.orders.get(*number) else { continue };
             let alone = goes_alone(order, context).then_some(*number);
-            let forwarded_to = order.is_forwarded().then_some(order.chain);
+            // Chains must refuse a wrong form too. A forwarded order cannot follow a moved slot.
+            let tests_form =
+                !context.scenario.growth && order.transaction().is_some_and(|it| it.check().is_err());
+            let forwarded_to = (order.is_forwarded() || tests_form).then_some(order.chain);
             let is_payment = matches!(order.item, Item::Pay(..));
             let group = (order.institution, forwarded_to, is_payment, alone);
             groups.entry(group).or_default().push(*number);
@@ -252,7 +256,8 @@ impl Router {
     ) {
         let outcomes: Vec<_> = orders.iter().copied().zip(results).collect();
         context.checks.replied(outcomes.iter().filter_map(|(order, result)| {
-            Some((context.orders.get(*order)?.payment()?, *result.as_ref().ok()?))
+            let order = context.orders.get(*order)?;
+            Some((routed_by(&order.payment()?, order.terms.as_deref()), *result.as_ref().ok()?))
         }));
         let (from, to) = (Place::Router(self.number), Place::Client(client));
         context.send(from, to, Event::Outcomes { client, outcomes });
@@ -307,7 +312,8 @@ fn goes_alone(order: &Order, context: &Context) -> bool {
         Item::Do(operation) if operation.action.named_chain().is_some() => {
             order.institution != BANK
         }
-        _ if order.is_cancellation() => context.has_rules_below(9),
+        _ if order.transaction().is_some_and(|it| it.legs.len() == TRANSACTION_LEGS_MAX) => true,
+        _ if order.terms.as_ref().is_some_and(|it| it.need_version_9()) => context.has_rules_below(9),
         _ => order.awaits_upgrade(&context.archive),
     }
 }

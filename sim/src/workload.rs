@@ -148,6 +148,9 @@ impl Workload {
         if let Some(order) = self.draw_for_final_answers(context) {
             return Some(order);
         }
+        if let Some(order) = self.draw_for_transactions(context) {
+            return Some(order);
+        }
         if context.scenario.exchanges
             && self.prng.happens(EXCHANGES)
             && let Some(order) = self.draw_exchange(context)

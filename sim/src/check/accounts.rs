@@ -1,14 +1,16 @@
 //! Calls the checkers that follow user accounts and their ids from chain to chain.
 
-use tributary_chain::{Action, Body, Header, Operation};
+use tributary_chain::{Body, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger};
 use tributary_types::{Position, SlotRange};
 use tributary_wire::query::PaymentFound;
 
 use super::Violation;
+use super::credit::Credit;
 use super::names::Names;
 use super::once_per_payer::OncePerPayer;
+use super::outcomes::{payments_of, with_terms};
 use super::places::Places;
 use super::signed_once::SignedOnce;
 use super::status::Status;
@@ -18,6 +20,7 @@ use crate::runtime::tally::Tally;
 
 #[derive(Debug)]
 pub struct AccountChecks {
+    credit: Credit,
     once: OncePerPayer,
     names: Names,
     places: Places,
@@ -27,8 +30,8 @@ pub struct AccountChecks {
 
 impl AccountChecks {
     pub fn new(cluster: &Cluster) -> Self {
-        let (once, names, signed, status) = Default::default();
-        Self { once, names, places: Places::new(cluster), signed, status }
+        let (credit, once, names, signed, status) = Default::default();
+        Self { credit, once, names, places: Places::new(cluster), signed, status }
     }
 
     /// A block was executed for the first time.
@@ -40,12 +43,11 @@ impl AccountChecks {
         tally: &mut Tally,
     ) -> Result<(), Violation> {
         let (chain, twice) = (header.chain, Violation::at("once per payer", header));
-        for (index, (subject, receipt)) in (0..).zip(outcomes.iter(body)) {
-            if let Subject::Operation(Operation { action: Action::PlaceAccount(place), .. }) =
-                subject
-            {
+        self.credit.executed(body, outcomes, tally).map_err(Violation::at("credit", header))?;
+        for (index, (subject, receipt, origin)) in (0..).zip(with_terms(body, outcomes)) {
+            if let Subject::Operation(operation) = subject {
                 self.names
-                    .executed(place, receipt, tally)
+                    .executed(&operation.action, receipt, tally)
                     .map_err(Violation::at("names", header))?;
             }
             if receipt.replay || !is_kept(receipt.code) {
@@ -62,12 +64,12 @@ impl AccountChecks {
                 }
                 Subject::Payment(record) => {
                     let Ok(payment) = record.parse() else { continue };
-                    let is_late = index as usize >= outcomes.receipts.len();
+                    let is_late = origin.institution.is_none();
                     if !is_late {
-                        let known = self.places.known(&payment, receipt.code);
+                        let known = self.places.known(&payments_of(&payment, origin.terms), receipt.code);
                         known.map_err(Violation::at("places", header))?;
                     }
-                    let booking = self.once.payment(chain, &payment, receipt, is_late);
+                    let booking = self.once.payment(chain, &payment, receipt, origin);
                     self.places.book(&payment, booking.map_err(&twice)?);
                     let position = Position::new(header.height, index).unwrap_or_default();
                     let (receipt, time) = (*receipt, header.time);
@@ -87,6 +89,7 @@ impl AccountChecks {
         ledger: &Ledger,
         tally: &mut Tally,
     ) -> Result<Vec<SlotRange>, Violation> {
+        self.credit.state(ledger).map_err(Violation::at("credit", ledger.header()))?;
         let checked = self.places.accounts(ledger, tally).and_then(|()| self.places.slots(ledger));
         checked.map_err(Violation::at("places", ledger.header()))
     }

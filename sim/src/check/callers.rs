@@ -1,7 +1,6 @@
 //! Calls the checkers for what routers and front-ends are told.
 
-use tributary_types::payment::Payment;
-use tributary_types::{OutcomeCode, Signature};
+use tributary_types::{AccountId, OutcomeCode, Signature};
 use tributary_wire::node::Submitted;
 use tributary_wire::router::Outcome;
 
@@ -9,8 +8,8 @@ use super::{Checks, acknowledged};
 use crate::orders::{Order, OrderNumber};
 
 impl Checks {
-    /// A router replies to a request with these outcomes of its payments.
-    pub fn replied(&mut self, outcomes: impl Iterator<Item = (Payment, Outcome)>) {
+    /// A router replies to a request with these outcomes of its payments, each with its `routed_by`.
+    pub fn replied(&mut self, outcomes: impl Iterator<Item = ((AccountId, AccountId), Outcome)>) {
         self.order.replied(outcomes);
     }
 

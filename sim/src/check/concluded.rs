@@ -9,7 +9,6 @@ use tributary_decisions::router::request_part::RequestPart;
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::rules_version::RULES_OF_ADDED_CHAIN;
-use tributary_routing::routing_account;
 use tributary_types::codec::Encode as _;
 use tributary_types::{
     AccountId, ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, SlotRange,
@@ -17,7 +16,7 @@ use tributary_types::{
 };
 
 use super::Checks;
-use super::outcomes::with_terms;
+use super::outcomes::{routed_by, with_terms};
 use crate::faults::profile::Liars;
 use crate::model::ids::is_kept;
 use crate::orders::{Item, Order, OrderNumber, may_pass_later, refuses_terms};
@@ -133,7 +132,7 @@ impl Concluded {
             {
                 self.undecided.insert((hash, code));
             } else if code == OutcomeCode::Expired {
-                self.expired.extend(self.is_past(header.chain, subject).then_some(hash));
+                self.expired.extend(self.is_past(header.chain, subject, origin.terms).then_some(hash));
             } else if is_kept(code) && !receipt.replay {
                 let asker = origin.institution.map(|it| (it, origin.owner_signature.copied()));
                 self.deciders.extend(asker.map(|asker| (hash, asker)));
@@ -165,7 +164,7 @@ impl Concluded {
         // `send` and the gateway then read that outcome, so it is the answer.
         if code.is_none()
             && order.terms.as_ref().is_some_and(|it| it.need_version_8())
-            && let Some(account) = account_of(subject)
+            && let Some(account) = account_of(subject, order.terms.as_deref())
             && self.under_older_rules.iter().any(|it| it.has_user(account))
             && let Some(decided) = self.decided.get(&content(subject, order.terms.as_deref()))
             && self
@@ -254,8 +253,8 @@ impl Concluded {
     }
 
     /// Whether an id is older than the id window of the chain, or of a former owner of its slot.
-    fn is_past(&self, chain: ChainId, subject: Subject<'_>) -> bool {
-        let account = account_of(subject);
+    fn is_past(&self, chain: ChainId, subject: Subject<'_>, terms: Option<&Terms>) -> bool {
+        let account = account_of(subject, terms);
         let had_slot = |it: &&SlotRange| account.is_some_and(|account| it.has_user(account));
         let chains = self.former_owners.iter().filter(had_slot).map(|it| it.chain).chain([chain]);
         let newest = chains.filter_map(|chain| self.times.get(&chain)).max();
@@ -266,10 +265,10 @@ impl Concluded {
 }
 
 /// The account whose slot chooses the chain.
-fn account_of(subject: Subject<'_>) -> Option<AccountId> {
+fn account_of(subject: Subject<'_>, terms: Option<&Terms>) -> Option<AccountId> {
     match subject {
         Subject::Payment(record) => {
-            record.parse().ok().map(|it| routing_account(it.debit, it.credit))
+            record.parse().ok().map(|it| routed_by(&it, terms).1)
         }
         Subject::Operation(operation) => operation.action.user(),
     }

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use tributary_chain::placement::{PlaceAccount, without_slot};
+use tributary_chain::Action;
+use tributary_chain::placement::without_slot;
 use tributary_types::{AccountId, OutcomeCode, Receipt};
 
 use crate::runtime::tally::Tally;
@@ -16,15 +17,20 @@ pub struct Names {
 impl Names {
     pub fn executed(
         &mut self,
-        place: &PlaceAccount,
+        action: &Action,
         receipt: &Receipt,
         tally: &mut Tally,
     ) -> Result<(), String> {
-        let (account, line) = match (reserved_id(receipt), place.is_reserved) {
+        let (open, is_reserved) = match action {
+            Action::PlaceAccount(it) => (&it.open, it.is_reserved),
+            Action::ReserveName(it) => (&it.open, false),
+            _ => return Ok(()),
+        };
+        let (account, line) = match (reserved_id(receipt), is_reserved) {
             (Some(reserved), _) => (reserved, "placement: name reserved"),
             _ if !receipt.code.is_committed() => return Ok(()),
-            (None, true) => (place.open.account, "placement: opened by a rule"),
-            (None, false) => (place.open.account, "placement: opened as usual"),
+            (None, true) => (open.account, "placement: opened by a rule"),
+            (None, false) => (open.account, "placement: opened as usual"),
         };
         tally.count(line);
         match *self.accounts.entry(without_slot(account)).or_insert(account) {

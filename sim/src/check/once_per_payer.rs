@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId, Receipt};
 
-use super::outcomes::is_added_leg;
+use super::outcomes::{Origin, is_added_leg, routed_by};
 
 #[derive(Debug, Default)]
 pub struct OncePerPayer(BTreeMap<(AccountId, PaymentId), Decision>);
@@ -34,17 +33,17 @@ pub enum Booking {
 }
 
 impl OncePerPayer {
-    /// Checks an outcome that is kept and is no replay. A late one is not of a batch.
+    /// Checks an outcome that is kept and is no replay.
     pub fn payment(
         &mut self,
         chain: ChainId,
         payment: &Payment,
         receipt: &Receipt,
-        is_late: bool,
+        origin: Origin<'_>,
     ) -> Result<Booking, String> {
-        let key = (routing_account(payment.debit, payment.credit), payment.id);
+        let key = (routed_by(payment, origin.terms).1, payment.id);
         let code = receipt.code;
-        if !is_late || is_added_leg(receipt) {
+        if origin.institution.is_some() || is_added_leg(receipt) {
             self.decide(key, Decision { chain, code, payment: Some(*payment), at_payee: None })?;
             return Ok(match code {
                 OutcomeCode::Committed => Booking::DebitAndCredit,

@@ -5,9 +5,7 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::{Body, Header};
-use tributary_routing::routing_account;
-use tributary_types::payment::Payment;
-use tributary_types::{BlockHeight, ChainId, Signature};
+use tributary_types::{AccountId, BlockHeight, ChainId, Signature};
 use tributary_wire::node::Submitted;
 use tributary_wire::router::Outcome;
 
@@ -47,13 +45,13 @@ impl RequestOrder {
     }
 
     /// A router replies with these outcomes, in the order of the request.
-    pub fn replied(&mut self, outcomes: impl Iterator<Item = (Payment, Outcome)>) {
+    pub fn replied(&mut self, outcomes: impl Iterator<Item = ((AccountId, AccountId), Outcome)>) {
         let mut latest = BTreeMap::new();
-        for (Payment { debit, credit, .. }, outcome) in outcomes {
+        for (accounts, outcome) in outcomes {
             if !outcome.receipt.replay
                 && !outcome.receipt.code.is_refused()
                 && let Some(before) =
-                    latest.insert((debit, routing_account(debit, credit)), outcome)
+                    latest.insert(accounts, outcome)
             {
                 self.pairs.push([before, outcome]);
             }

@@ -47,7 +47,8 @@ impl Places {
 
     /// An operation was committed.
     pub fn operation(&mut self, action: &Action) {
-        if let Some(open) = action.opening() {
+        let reserved = if let Action::ReserveName(it) = action { Some(&it.open) } else { None };
+        if let Some(open) = action.opening().or(reserved) {
             let (asset, owner, status) = (open.asset, open.owner, AccountStatus::Open);
             let row = Row { asset, owner, status, debits: 0, credits: 0 };
             self.accounts.entry(open.account).or_insert((row, None));
@@ -78,15 +79,15 @@ impl Places {
         self.accounts.get(&account).is_some_and(|(row, _)| row.owner.is_some())
     }
 
-    /// Fails if a payment of a batch was refused for an unknown account that is open somewhere.
-    pub fn known(&self, payment: &Payment, code: OutcomeCode) -> Result<(), String> {
-        let unknown = match code {
-            OutcomeCode::UnknownDebitAccount => payment.debit,
-            OutcomeCode::UnknownCreditAccount => payment.credit,
+    /// Fails if a payment or transaction was refused for an unknown account, and all are open somewhere.
+    pub fn known(&self, legs: &[Payment], code: OutcomeCode) -> Result<(), String> {
+        let unknown: fn(&Payment) -> AccountId = match code {
+            OutcomeCode::UnknownDebitAccount => |it| it.debit,
+            OutcomeCode::UnknownCreditAccount => |it| it.credit,
             _ => return Ok(()),
         };
-        match self.accounts.get(&unknown) {
-            Some(found) => Err(format!("{code} for {payment:?}, although there is {found:?}")),
+        match legs.iter().map(|it| self.accounts.get(&unknown(it))).collect::<Option<Vec<_>>>() {
+            Some(found) => Err(format!("{code} for {legs:?}, although there is {found:?}")),
             None => Ok(()),
         }
     }

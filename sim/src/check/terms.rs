@@ -1,4 +1,4 @@
-//! Calls the checkers of rules, keys, refunds, holds and splits for one chain. They go by what
+//! Calls the checkers of rules and of all kinds of terms for one chain. They go by what
 //! blocks contain. The reference model tells them only of resolutions, successors and other
 //! chains' slots.
 
@@ -7,6 +7,7 @@ mod keys;
 mod refunds;
 mod rules;
 mod splits;
+mod transactions;
 
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_chain::{Body, Header};
@@ -49,6 +50,12 @@ impl Outcome<'_> {
 
     const fn is_paid(&self) -> bool {
         self.receipt.code.is_committed() && !self.receipt.replay
+    }
+
+    /// Whether the account's institution has submitted it, or its successor among these.
+    fn is_sent_for(&self, account: AccountId, successors: &[(InstitutionId, InstitutionId)]) -> bool {
+        let sponsor = account.institution();
+        self.institution.is_some_and(|by| by == sponsor || successors.contains(&(by, sponsor)))
     }
 
     /// `None` for a replay, which executes nothing.
@@ -94,6 +101,7 @@ impl TermsChecks {
             .executed(header.time, &payments, strays, tally)
             .map_err(Violation::at("keys", header))?;
         self.splits.executed(&payments, tally).map_err(Violation::at("splits", header))?;
+        transactions::executed(&payments, authority, tally).map_err(Violation::at("transactions", header))?;
         self.holds.expire(header.time, body.is_time_only(), tally);
         payments.iter().try_for_each(|outcome| {
             self.refunds.executed(outcome, tally).map_err(Violation::at("refunds", header))?;

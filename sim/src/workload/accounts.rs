@@ -23,7 +23,7 @@ const PLACED_MAX: u64 = 12;
 /// How long the first placement rule is valid.
 const FIRST_RULE_MS: u64 = 12_000;
 
-const MERCHANTS_MAX: u64 = 8;
+pub(super) const MERCHANTS_MAX: u64 = 8;
 
 #[derive(Debug, Clone)]
 pub struct Directory {

@@ -3,10 +3,11 @@
 
 use tributary_chain::Action;
 use tributary_chain::operation::OpenAccount;
-use tributary_chain::placement::{PlaceAccount, Placement};
+use tributary_chain::placement::{PlaceAccount, Placement, ReserveName};
 use tributary_chain::shape::ShapeChange;
 use tributary_types::{AccountClass, AccountId, AccountName};
 
+use super::terms::has_version_9;
 use super::{Workload, asset_of};
 use crate::cluster::BANK;
 use crate::context::Context;
@@ -26,6 +27,19 @@ impl Workload {
             _ => return self.place_account(context),
         };
         Some(self.operation(context, context.cluster.hf, BANK, Action::ChangeShape(change)))
+    }
+
+    /// Reserves a name in the slot of another customer, unless the second step of an opening is due.
+    pub(super) fn open_beside(&mut self, context: &mut Context) -> Option<Order> {
+        if !context.growth.reserved.is_empty() {
+            return self.place_account(context);
+        }
+        let (account, beside) = (self.some_usual_id()?, self.some_usual_id()?);
+        (has_version_9(account, context) && has_version_9(beside, context)).then_some(())?;
+        let open = OpenAccount { account, asset: asset_of(account), owner: None };
+        let action = Action::ReserveName(ReserveName { open, slot: beside.slot()? });
+        let chain = tributary_routing::route_account(account, &context.cluster.genesis.routes);
+        Some(self.operation(context, chain, account.institution(), action))
     }
 
     /// The second step of an opening if one is due, otherwise a first one.

@@ -1,19 +1,24 @@
-//! Orders with terms: keys, refunds of payments, holds, captures, voids and splits.
+//! Orders with terms: keys, refunds of payments, holds, captures, voids, splits and transactions.
 
 mod cancellations;
 mod corrections;
+mod credit;
+mod escrows;
 mod mistakes;
 mod sealing;
+mod transactions;
 
 use std::sync::Arc;
 
 use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{
-    CallerKey, Leg, ProvedPayment, Purpose, RefundTerms, Terms, owner_message,
+    CallerKey, Funding, Leg, ProvedPayment, Purpose, RefundTerms, Terms, owner_message,
 };
+use tributary_routing::route_account;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, Detail, Domain, PaymentKind, PaymentRecord};
 
+pub(super) use self::transactions::has_version_9;
 use super::{ORDER_KINDS, OrderKind, Workload, asset_of};
 use crate::archive::{Archive, ArchivedPayment};
 use crate::cluster::BANK;
@@ -128,14 +133,15 @@ impl Workload {
             2..=4 => payment.amount = self.pence(700, 1_000),
             _ => {}
         }
-        Some(self.order_for(context, &payment, Purpose::Hold { duration_ms }))
+        let purpose = self.purpose_of_hold(context, &payment, duration_ms);
+        Some(self.order_for(context, &payment, purpose))
     }
 
     fn capture(&mut self, context: &mut Context) -> Option<Order> {
         let hold = self.some_hold(context)?;
         let payment = Payment { id: self.id(context), amount: self.part_of(hold.amount), ..hold };
         let purpose = Purpose::capture(hold.id, self.legs_of_capture(context, &payment));
-        Some(self.order_for(context, &payment, purpose))
+        self.order_on_hold(context, &payment, purpose)
     }
 
     /// Half of the captures have legs, once their chain takes them. Some of those go to any institution.
@@ -158,7 +164,7 @@ impl Workload {
     fn void(&mut self, context: &mut Context) -> Option<Order> {
         let hold = self.some_hold(context)?;
         let payment = Payment { id: self.id(context), ..hold };
-        Some(self.order_for(context, &payment, Purpose::Void(hold.id)))
+        self.order_on_hold(context, &payment, Purpose::Void(hold.id))
     }
 
     /// The payer of a hold spends about all of its money, or more, in another way.
@@ -219,7 +225,13 @@ impl Workload {
     /// The order of the right institution, with the owner's signature if it needs one.
     pub(crate) fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
         let record = PaymentRecord::from(payment);
-        let (sponsored, owner) = match terms.purpose {
+        let mut chain = self.chain_of(context, payment);
+        let (sponsored, owner) = match &terms.purpose {
+            Purpose::Transaction(it) => {
+                chain = route_account(it.account, &context.cluster.genesis.routes);
+                let mut unheld = it.legs.iter().filter(|leg| !matches!(leg.funding, Funding::Hold(_)));
+                (it.sender(), unheld.find_map(|leg| self.directory.owner(leg.payer)))
+            }
             Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {
                 (payment.credit, None)
             }
@@ -229,7 +241,7 @@ impl Workload {
         Order {
             item: Item::Pay(record, owner.map(|key| key.sign(&message()))),
             terms: Some(Arc::new(terms)),
-            chain: self.chain_of(context, payment),
+            chain,
             institution: sponsored.institution(),
         }
     }

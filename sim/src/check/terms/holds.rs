@@ -1,13 +1,13 @@
 //! Captures never exceed their hold. Only the merchant's institution captures or voids, and its
 //! successor voids. Held money is not spent otherwise. A hold ends with the first block that reaches
-//! its time.
+//! its time. The payer's side can end an escrow too, and either side needs the escrow's keys.
 
 use std::collections::BTreeMap;
 
-use tributary_chain::terms::Purpose;
+use tributary_chain::terms::{Escrow, Funding, Purpose};
 use tributary_ledger::Ledger;
 use tributary_routing::route_account;
-use tributary_types::{AccountId, InstitutionId, OutcomeCode, PaymentId, SlotRange, TimeMs};
+use tributary_types::{AccountId, OutcomeCode, PaymentId, SlotRange, TimeMs};
 
 use super::Outcome;
 use crate::model::Authority;
@@ -16,12 +16,13 @@ use crate::runtime::tally::Tally;
 #[derive(Debug, Default)]
 pub struct Holds(BTreeMap<(AccountId, PaymentId), OpenHold>);
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 struct OpenHold {
     payer: AccountId,
     merchant: AccountId,
     rest: u128,
     until: TimeMs,
+    escrow: Option<Escrow>,
     /// It was handed over, and no state of this chain with its slot was checked yet.
     is_arriving: bool,
 }
@@ -43,30 +44,33 @@ impl Holds {
     ) -> Result<(), String> {
         let (payment, amount) = (&outcome.payment, outcome.payment.amount.get());
         let line = match (outcome.purpose(), outcome.receipt.code) {
-            (Some(Purpose::Hold { duration_ms }), OutcomeCode::Held) => {
+            (Some(purpose), OutcomeCode::Held) if let Some(duration_ms) = purpose.hold_ms() => {
                 let (payer, merchant) = (payment.debit, payment.credit);
-                let until = time.plus_ms(*duration_ms);
-                let hold = OpenHold { payer, merchant, rest: amount, until, is_arriving: false };
+                let (until, escrow) = (time.plus_ms(duration_ms), purpose.escrow().cloned());
+                let hold = OpenHold { payer, merchant, rest: amount, until, escrow, is_arriving: false };
                 self.0.insert((payer, payment.id), hold);
                 "hold: made"
             }
             (Some(capture), OutcomeCode::Committed) if let Some(id) = capture.named_hold() => {
                 let amount = amount + capture.legs().iter().map(|it| it.amount.get()).sum::<u128>();
-                let hold = self.take(id, outcome, &[])?;
-                match hold.rest.checked_sub(amount) {
-                    None => return Err(format!("{amount} captured of {hold:?}")),
-                    Some(0) => "hold: captured to the end",
-                    Some(rest) => {
-                        self.0.insert((hold.payer, id), OpenHold { rest, ..hold });
-                        "hold: captured in part"
-                    }
+                let hold = self.take(id, (payment.debit, payment.credit), outcome, authority)?;
+                self.keep_rest(id, hold, amount)?
+            }
+            (Some(Purpose::Transaction(transaction)), OutcomeCode::Committed) => {
+                for leg in &transaction.legs {
+                    let Funding::Hold(id) = leg.funding else { continue };
+                    let hold = self.take(id, (leg.payer, leg.payee), outcome, authority)?;
+                    tally.count(self.keep_rest(id, hold, leg.amount.get())?);
+                    tally.count("transaction: leg on a hold");
                 }
+                return Ok(());
             }
             (Some(Purpose::Void(id)), OutcomeCode::Voided) => {
-                self.take(*id, outcome, &authority.successors)?;
-                "hold: voided"
+                let hold = self.take(*id, (payment.debit, payment.credit), outcome, authority)?;
+                if hold.escrow.is_some() { "escrow: voided" } else { "hold: voided" }
             }
-            (Some(Purpose::Hold { .. }), OutcomeCode::LimitReached) => "hold: refused, no room",
+            (Some(it), OutcomeCode::LimitReached) if it.hold_ms().is_some() => "hold: refused, no room",
+            (Some(it), OutcomeCode::ApprovalMissing) if it.named_hold().is_some() => "escrow: approval missing",
             (Some(_), OutcomeCode::CaptureExceedsHold) => "hold: capture refused, too much",
             (Some(_), OutcomeCode::HoldNotOpen) => "hold: not open",
             (_, OutcomeCode::InsufficientFunds) if self.held(payment.debit) > 0 => {
@@ -81,6 +85,9 @@ impl Holds {
     pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self, tally: &mut Tally) {
         for (key, hold) in self.0.extract_if(.., |_, hold| slots.has_user(hold.payer)) {
             tally.count("growth: hold moved");
+            if hold.escrow.is_some() {
+                tally.count("escrow: moved");
+            }
             to.0.insert(key, OpenHold { is_arriving: true, ..hold });
         }
     }
@@ -116,21 +123,52 @@ impl Holds {
         self.0.values().filter(|hold| hold.payer == payer).map(|hold| hold.rest).sum()
     }
 
-    /// Removes the hold that a capture or void names.
+    /// Removes the hold that a capture, a void or a leg of a transaction names.
     fn take(
         &mut self,
         id: PaymentId,
+        (payer, payee): (AccountId, AccountId),
         outcome: &Outcome<'_>,
-        successors: &[(InstitutionId, InstitutionId)],
+        authority: &Authority,
     ) -> Result<OpenHold, String> {
-        let named = (outcome.payment.debit, outcome.payment.credit);
-        let sponsor = outcome.payment.credit.institution();
-        let has_right = outcome
-            .institution
-            .is_some_and(|by| by == sponsor || successors.contains(&(by, sponsor)));
-        match self.0.remove(&(outcome.payment.debit, id)) {
-            Some(it) if has_right && named == (it.payer, it.merchant) => Ok(it),
+        let acts_for = |account| outcome.is_sent_for(account, &authority.successors);
+        let has_right = |hold: &OpenHold| match outcome.purpose() {
+            Some(Purpose::Transaction(_)) => payee.has_sponsor_of(hold.merchant) && acts_for(payee),
+            _ if payee != hold.merchant => false,
+            _ if hold.escrow.is_some() && acts_for(payer) => true,
+            Some(Purpose::Void(_)) => acts_for(payee),
+            _ => outcome.is_sent_for(payee, &[]),
+        };
+        match self.0.remove(&(payer, id)) {
+            Some(hold) if has_right(&hold) && is_approved(&hold, outcome) => Ok(hold),
             other => Err(format!("{outcome:?} uses the hold {other:?}")),
         }
     }
+
+    /// Puts back what a capture leaves. Returns the line for the tally.
+    fn keep_rest(&mut self, id: PaymentId, hold: OpenHold, amount: u128) -> Result<&'static str, String> {
+        let rest = hold.rest.checked_sub(amount);
+        let rest = rest.ok_or_else(|| format!("{amount} captured of {hold:?}"))?;
+        let line = match rest {
+            _ if hold.escrow.is_some() => "escrow: captured",
+            0 => "hold: captured to the end",
+            _ => "hold: captured in part",
+        };
+        if rest > 0 {
+            self.0.insert((hold.payer, id), OpenHold { rest, ..hold });
+        }
+        Ok(line)
+    }
+}
+
+/// An escrow needs enough of its keys, and its document unless it is voided. The model verifies the signatures.
+fn is_approved(hold: &OpenHold, outcome: &Outcome<'_>) -> bool {
+    let Some(Escrow { signers, document }) = &hold.escrow else { return true };
+    outcome.terms.is_some_and(|terms| {
+        let signatures = || terms.approval.iter().flat_map(|it| &it.signatures);
+        let signed = signers.keys.iter().filter(|key| signatures().any(|it| it.key == **key));
+        let is_void = matches!(terms.purpose, Purpose::Void(_));
+        signed.count() >= usize::from(signers.threshold)
+            && (is_void || document.is_none() || terms.document == *document)
+    })
 }

@@ -1,5 +1,6 @@
 //! A refund that names a payment gives back money of a committed payment between the same accounts.
-//! All refunds of a payment together never exceed it. This checker forgets no payment.
+//! All refunds and reversals of a payment together never exceed it, and only the chain with its slot
+//! executes them. This checker forgets no payment.
 //! The same holds for the returns of a redeem, and a lost redeem is rebooked at most once.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +10,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind, SlotRange};
 
 use super::Outcome;
+use crate::check::outcomes::payments_of;
 use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
@@ -19,13 +21,34 @@ pub struct Refunds {
     waiting: BTreeMap<(PaymentId, AccountId), Payment>,
     /// The payer and the id of each lost redeem that was booked again.
     rebooked: BTreeSet<(AccountId, PaymentId)>,
+    /// The `account` of each transaction that this chain has booked.
+    transactions: BTreeMap<PaymentId, AccountId>,
 }
 
 #[derive(Debug)]
 struct Paid {
     payment: Payment,
     link: Option<Link>,
+    /// The customer whose slot it follows; `None` on the HF chain.
+    home: Option<AccountId>,
     refunded: u128,
+}
+
+impl Paid {
+    fn is_refundable(&self) -> bool {
+        match self.payment.kind {
+            PaymentKind::Payment | PaymentKind::Redeem => true,
+            // Only a reversal gives back what a proxy has paid to another.
+            PaymentKind::Transfer => self.payment.debit.is_user() || self.home.is_none(),
+            _ => false,
+        }
+    }
+
+    fn is_reversible(&self) -> bool {
+        use Link::{CaptureOf, FeeOf, LegOf, PartOf};
+        self.payment.kind != PaymentKind::Redeem
+            && matches!(self.link, None | Some(CaptureOf(_) | FeeOf(_) | LegOf(_) | PartOf(_)))
+    }
 }
 
 impl Refunds {
@@ -35,16 +58,17 @@ impl Refunds {
         tally: &mut Tally,
     ) -> Result<(), String> {
         let Outcome { payment, receipt, .. } = *outcome;
-        // No plain refund may name a leg of an exchange.
-        if outcome.is_paid()
-            && matches!(
-                payment.kind,
-                PaymentKind::Payment | PaymentKind::Transfer | PaymentKind::Redeem
-            )
-            && receipt.exchange_step().is_none()
+        if outcome.is_paid() {
+            self.keep(outcome);
+        }
+        if let Some(reversal) = outcome.purpose().and_then(Purpose::reversal)
+            && outcome.is_paid()
         {
-            let paid = Paid { payment, link: receipt.link(), refunded: 0 };
-            self.paid.entry(name_of(&payment)).or_insert(paid);
+            for (index, leg) in payments_of(&payment, outcome.terms).iter().enumerate() {
+                let named = reversal.originals.get(index).and_then(|it| it.record.parse().ok());
+                let named = named.ok_or_else(|| format!("{leg:?} reverses nothing"))?;
+                self.give_back(leg, &named, Paid::is_reversible, tally)?;
+            }
         }
         if let Some(proof) = outcome.purpose().and_then(Purpose::corrected)
             && matches!(payment.kind, PaymentKind::Issue | PaymentKind::Redeem)
@@ -62,7 +86,7 @@ impl Refunds {
             if receipt.code.is_pending() {
                 self.waiting.insert(refund, named()?);
             } else if outcome.is_paid() {
-                self.give_back(&payment, &named()?, tally)?;
+                self.give_back(&payment, &named()?, Paid::is_refundable, tally)?;
             }
         } else if outcome.is_late()
             && let Some(named) = self.waiting.remove(&refund)
@@ -74,15 +98,31 @@ impl Refunds {
                 (_, false) => "refund: failed after waiting",
             });
             if outcome.is_paid() {
-                return self.give_back(&payment, &named, tally);
+                return self.give_back(&payment, &named, Paid::is_refundable, tally);
             }
         }
         Ok(())
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self) {
-        to.paid.extend(self.paid.extract_if(.., |(user, ..), _| slots.has_user(*user)));
+        to.paid.extend(self.paid.extract_if(.., |_, it| it.home.is_some_and(|user| slots.has_user(user))));
         to.rebooked.extend(self.rebooked.extract_if(.., |(user, _)| slots.has_user(*user)));
+    }
+
+    /// No refund or reversal may name a leg of an exchange or reversal, a loan or a repayment.
+    fn keep(&mut self, outcome: &Outcome<'_>) {
+        let (payment, link) = (outcome.payment, outcome.receipt.link());
+        let transaction = outcome.purpose().and_then(Purpose::transaction);
+        self.transactions.extend(transaction.map(|it| (payment.id, it.account)));
+        let account = match link {
+            _ if outcome.receipt.exchange_step().is_some() => return,
+            Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)) => return,
+            Some(Link::PartOf(id)) => self.transactions.get(&id).copied(),
+            _ => None,
+        };
+        let name = name_of(&payment);
+        let home = [name.0, name.2].into_iter().chain(account).find(|it| it.is_user());
+        self.paid.entry(name).or_insert(Paid { payment, link, home, refunded: 0 });
     }
 
     fn corrected(
@@ -104,7 +144,7 @@ impl Refunds {
             tally.count("correction: refused");
         } else if payment.kind == PaymentKind::Issue {
             tally.count("correction: returned");
-            self.give_back(&payment, named, tally)?;
+            self.give_back(&payment, named, Paid::is_refundable, tally)?;
         } else if self.rebooked.insert((named.debit, named.id)) {
             tally.count("correction: rebooked");
         } else {
@@ -117,10 +157,14 @@ impl Refunds {
         &mut self,
         refund: &Payment,
         named: &Payment,
+        is_allowed: fn(&Paid) -> bool,
         tally: &mut Tally,
     ) -> Result<(), String> {
         let paid = self.paid.get_mut(&name_of(named)).filter(|paid| paid.payment == *named);
         let paid = paid.ok_or_else(|| format!("{} refunds the unpaid {named:?}", refund.id))?;
+        if !is_allowed(paid) {
+            return Err(format!("{refund:?} must not give back {paid:?}"));
+        }
         if (refund.debit, refund.credit) != (named.credit, named.debit) {
             return Err(format!("{refund:?} has other accounts than {named:?}"));
         }
@@ -139,7 +183,7 @@ impl Refunds {
     }
 }
 
-/// The user whose chain executes the refunds, the id, and the other account.
+/// The payee of a transfer, else the payer; the id; and the other account.
 fn name_of(paid: &Payment) -> (AccountId, PaymentId, AccountId) {
     match paid.kind {
         PaymentKind::Transfer => (paid.credit, paid.id, paid.debit),

@@ -8,6 +8,7 @@ use tributary_ledger::Ledger;
 use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind};
 
 use super::Outcome;
+use crate::check::outcomes::is_of_transaction_or_credit;
 use crate::runtime::tally::Tally;
 
 #[derive(Debug, Default)]
@@ -25,6 +26,14 @@ impl Splits {
     ) -> Result<(), String> {
         let (mut ordered, mut paid) = (Vec::new(), Vec::new());
         outcomes.iter().for_each(|outcome| self.count_leg_of_exchange(outcome));
+        let committed = outcomes.iter().filter(|it| it.is_paid());
+        let transactions = committed.filter_map(|it| it.purpose()?.transaction());
+        // Beside a customer, proxies also pay each other.
+        for leg in transactions.filter(|it| it.account.is_user()).flat_map(|it| &it.legs) {
+            if leg.payer.is_merchant() && leg.payee.is_merchant() {
+                *self.received.entry(leg.payee).or_default() += leg.amount.get();
+            }
+        }
         let is_payment = |it: &&Outcome<'_>| {
             it.payment.kind == PaymentKind::Payment && it.receipt.exchange_step().is_none()
         };
@@ -53,9 +62,9 @@ impl Splits {
             }
             if outcome.is_paid() {
                 *self.received.entry(payment.credit).or_default() += payment.amount.get();
-                // The checker `added legs` accounts for these.
+                // The checkers `added legs`, `transactions` and `credit` account for these.
                 let is_other =
-                    matches!(outcome.receipt.link(), Some(Link::FeeOf(_) | Link::SeizedBy(_)));
+                    matches!(outcome.receipt.link(), Some(Link::FeeOf(_) | Link::SeizedBy(_))) || is_of_transaction_or_credit(outcome.receipt);
                 if outcome.is_late() && !is_other {
                     tally.count("split: further leg paid");
                     paid.push((payment.debit, payment.credit, payment.amount));

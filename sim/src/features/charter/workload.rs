@@ -76,8 +76,8 @@ impl Workload {
             return once;
         }
         once.extend(orders.extract_if(.., |number| {
-            let payment = context.orders.get(*number).and_then(Order::payment);
-            payment.is_some_and(|it| self.customers.have_part_in(&it))
+            let mut payments = context.orders.get(*number).into_iter().flat_map(Order::payments);
+            payments.any(|it| self.customers.have_part_in(&it))
         }));
         once.extend(self.customer_orders(context));
         orders.retain(|number| {

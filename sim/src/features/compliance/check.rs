@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::regulator::Measure;
+use tributary_chain::terms::Funding;
 use tributary_chain::{Action, Body};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
@@ -31,6 +32,8 @@ impl AddedLegs {
     ) -> Result<(), String> {
         // What each accepted payment may still pay in fees, and the seizures that are still to come.
         let (mut allowed, mut ordered) = (BTreeMap::new(), BTreeSet::new());
+        // The payers of a transaction share the maximum of its first payer. Legs on holds pay no fee.
+        let mut shared = BTreeMap::<(AccountId, PaymentId), AccountId>::new();
         for (subject, receipt, origin) in with_terms(body, outcomes).filter(|it| !it.1.replay) {
             let code = receipt.code;
             let payment = match subject {
@@ -47,9 +50,11 @@ impl AddedLegs {
                 }
                 _ => continue,
             };
+            let most = origin.terms.and_then(|it| it.fee_max).unwrap_or(Amount::new(u128::MAX));
             match receipt.link() {
                 Some(Link::FeeOf(id)) => {
-                    let rest: Option<&mut Amount> = allowed.get_mut(&(payment.debit, id));
+                    let payer = shared.get(&(payment.debit, id)).copied().unwrap_or(payment.debit);
+                    let rest: Option<&mut Amount> = allowed.get_mut(&(payer, id));
                     let rest = rest.ok_or_else(|| format!("{payment:?} is a fee for nothing"))?;
                     let after = rest.checked_sub(payment.amount);
                     *rest = after.ok_or_else(|| format!("the fee {payment:?} is above {rest}"))?;
@@ -60,15 +65,20 @@ impl AddedLegs {
                     found.ok_or_else(|| format!("no new order seizes {payment:?}"))?;
                 }
                 Some(Link::CaptureOf(_) | Link::CorrectionOf(_)) => {}
+                Some(_) if let Some(terms) = origin.terms.and_then(|it| it.purpose.transaction()) => {
+                    for leg in terms.legs.iter().filter(|it| !matches!(it.funding, Funding::Hold(_))) {
+                        shared.insert((leg.payer, payment.id), terms.sender());
+                        allowed.insert((terms.sender(), payment.id), most);
+                    }
+                }
                 _ if origin.institution.is_some()
                     && (code.is_committed() || code.is_pending() || code == OutcomeCode::Held) =>
                 {
-                    let most = origin.terms.and_then(|it| it.fee_max);
                     let waits = reserves_fees && code == OutcomeCode::InTransit;
                     let allowances = if waits { &mut self.sent } else { &mut allowed };
                     allowances.insert(
                         (payment.debit, payment.id),
-                        most.unwrap_or(Amount::new(u128::MAX)),
+                        most,
                     );
                 }
                 _ if code.is_committed() => {

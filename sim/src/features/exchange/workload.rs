@@ -135,7 +135,7 @@ impl Workload {
         if context.scenario.policies && wish.payer.is_user() {
             terms.fee_max = self.prng.happens(FOR_POLICIES).then(|| self.pence(0, 10));
             if self.prng.happens(FOR_POLICIES) {
-                self.approve(&payment, &mut terms, context)?;
+                self.approve(&payment, &mut terms, payment.debit.institution(), context)?;
             }
         }
         Some((payment, terms))

@@ -130,6 +130,8 @@ impl Workload {
             }
             Purpose::Refund(refund) => refund.refunded_before = Some(Amount::new(1)),
             Purpose::Hold { duration_ms } => *duration_ms ^= 1,
+            Purpose::Escrow(it) => it.escrow.signers.threshold ^= 1,
+            Purpose::Transaction(it) => it.legs.last_mut()?.label = "tip".parse().ok()?,
             Purpose::Capture(hold) => *purpose = Purpose::Void(*hold),
             Purpose::SplitCapture(it) => *purpose = Purpose::Capture(it.hold),
             Purpose::Exchange(_) => *purpose = Purpose::Plain,

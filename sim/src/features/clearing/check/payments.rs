@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::Header;
-use tributary_chain::terms::Purpose;
+use tributary_chain::terms::{Funding, Purpose, TransactionTerms};
 use tributary_ledger::clearing::Turnover;
 use tributary_ledger::{Balance, Ledger};
 use tributary_routing::{RouteTable, route_account, routing_account};
@@ -66,6 +66,9 @@ impl Payments {
         receipt: &Receipt,
         origin: Origin<'_>,
     ) -> Result<(), String> {
+        if let Some(terms) = origin.terms.and_then(|it| it.purpose.transaction()) {
+            self.draw_on_holds(ledger, terms, payment.asset, receipt.code)?;
+        }
         if payment.debit.institution() == payment.credit.institution() {
             return Ok(());
         }
@@ -84,10 +87,10 @@ impl Payments {
         let is_paused = || ledger.is_payer_paused(payment.asset, payment.debit.institution());
         match (origin.terms.map(|it| &it.purpose), receipt.code) {
             (_, code) if code.is_pending() => _ = self.open.insert(key, open),
-            (Some(Purpose::Hold { duration_ms }), OutcomeCode::Held) => {
+            (Some(hold), OutcomeCode::Held) if let Some(duration_ms) = hold.hold_ms() => {
                 self.open.insert(
                     key,
-                    Open { until: Some(ledger.header().time.plus_ms(*duration_ms)), ..open },
+                    Open { until: Some(ledger.header().time.plus_ms(duration_ms)), ..open },
                 );
             }
             (Some(Purpose::Void(id)), OutcomeCode::Voided) => _ = self.open.remove(&(user, *id)),
@@ -115,6 +118,34 @@ impl Payments {
         }
         if receipt.code == OutcomeCode::Committed {
             self.commit(ledger, *payment);
+        }
+        Ok(())
+    }
+
+    /// The legs of a transaction follow the rules of captures. Each is counted as paid by its own outcome.
+    fn draw_on_holds(
+        &mut self,
+        ledger: &Ledger,
+        terms: &TransactionTerms,
+        asset: AssetId,
+        code: OutcomeCode,
+    ) -> Result<(), String> {
+        let mut may_wait = terms.legs.iter().any(|it| !matches!(it.funding, Funding::Hold(_)));
+        for leg in terms.legs.iter().filter(|it| !it.payer.has_sponsor_of(it.payee)) {
+            self.payers.insert(leg.payer.institution());
+            let Funding::Hold(id) = leg.funding else { continue };
+            let is_paused = ledger.is_payer_paused(asset, leg.payer.institution());
+            may_wait |= is_paused;
+            if code == OutcomeCode::Committed {
+                if is_paused {
+                    return Err(format!("{leg:?} draws on a hold of a paused member"));
+                }
+                let hold = self.open.entry((leg.payer, id));
+                hold.and_modify(|it| it.rest = it.rest.minus(leg.amount.into()));
+            }
+        }
+        if code == OutcomeCode::NoHeadroom && !may_wait {
+            return Err(format!("{terms:?} draw only on holds, and are refused for headroom"));
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use tributary_chain::signers::JointSignature;
 use tributary_chain::terms::{CallerKey, Purpose, Terms, approval_message};
 use tributary_ledger::Parameters;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, PaymentKind, PaymentRecord};
+use tributary_types::{AccountId, InstitutionId, PaymentKind, PaymentRecord};
 
 use super::in_force;
 use crate::cluster::{BANK, other_institution};
@@ -48,7 +48,7 @@ impl Workload {
         terms.fee_max = self.prng.happens(WITH_MAXIMUM).then(|| self.pence(0, 10));
         if self.prng.happens(WITH_APPROVAL) {
             payment.amount = self.pence(40, 160);
-            self.approve(&payment, &mut terms, context)?;
+            self.approve(&payment, &mut terms, payment.debit.institution(), context)?;
         }
         Some(self.order_with(context, &payment, terms))
     }
@@ -57,12 +57,13 @@ impl Workload {
         &mut self,
         payment: &Payment,
         terms: &mut Terms,
+        mut sender: InstitutionId,
         context: &Context,
     ) -> Option<()> {
         let Parameters { id_window_back_ms, id_window_ahead_ms, .. } = context.scenario.parameters;
         let keep_ms = id_window_back_ms + id_window_ahead_ms + VALID_MS;
         terms.key = Some(CallerKey::new(&format!("approved {}", payment.id), keep_ms));
-        let (now, mut sender) = (context.true_time(), payment.debit.institution());
+        let now = context.true_time();
         let (mut expires, mut approved) = (now.plus_ms(VALID_MS), *payment);
         match self.prng.below(20) {
             0 => expires = now,
