@@ -42,9 +42,10 @@ canonical!(Floats {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ExchangeGrant {
     account: AccountId,
+    claimed: Amount,
     /// No settlement sweeps this much.
     kept: Amount,
-    /// All that the merchant had, if that was too little. No larger amount is claimed meanwhile.
+    /// All that the merchant had, if that was too little. See [`Core::is_exhausted`].
     ceiling: Option<Amount>,
     /// `None` until the claim is answered.
     until: Option<TimeMs>,
@@ -52,6 +53,7 @@ struct ExchangeGrant {
 }
 canonical!(ExchangeGrant {
     account: AccountId,
+    claimed: Amount,
     kept: Amount,
     ceiling: Option<Amount>,
     until: Option<TimeMs>,
@@ -124,17 +126,19 @@ impl Core {
 
     /// Whether a recent claim has shown that the merchant cannot pay this amount.
     pub(crate) fn is_exhausted(&self, account: AccountId, amount: Amount, on_credit: bool) -> bool {
-        let grant = self.floats.get().grant(account).filter(|it| it.on_credit || !on_credit);
-        grant.and_then(|it| it.ceiling).is_some_and(|most| most < amount)
+        let Some(grant) = self.floats.get().grant(account) else { return false };
+        // A short grant has no loan, so a smaller claim may still fit the credit line.
+        let may_borrow = on_credit && (!grant.on_credit || amount < grant.claimed);
+        !may_borrow && grant.ceiling.is_some_and(|most| most < amount)
     }
 
     /// Runs after a sweep, which sends an unused loan home once its grant has ended.
     #[inline]
     pub(crate) fn end_borrowing(&mut self, proxy: &Proxy) {
-        if let Ok(place) = self.floats.get().borrowed.binary_search(&proxy.id)
-            && self.floats.get().grant(proxy.id).is_none()
-            && proxy.balance() <= proxy.float.target
-        {
+        let Ok(place) = self.floats.get().borrowed.binary_search(&proxy.id) else { return };
+        // It must not wait for the last grant: until then, every payment claims a new one.
+        let own = self.floats.get().grant(proxy.id).filter(|it| !it.on_credit);
+        if proxy.balance() <= proxy.float.target.max(own.map_or(Amount::ZERO, |it| it.kept)) {
             self.floats.change().borrowed.remove(place);
         }
     }
@@ -187,6 +191,7 @@ impl UserChain {
             self.send_request(core, number, amount, 1 + usize::from(on_credit));
             let grant = ExchangeGrant {
                 account,
+                claimed: amount,
                 kept: Amount::ZERO,
                 ceiling: None,
                 until: None,

@@ -39,6 +39,7 @@ pub(super) struct Floats {
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Grant {
+    claimed: u128,
     kept: u128,
     ceiling: Option<u128>,
     on_credit: bool,
@@ -250,14 +251,15 @@ impl Chain {
 
     /// Whether the last answer shows that this claim would fail.
     pub(super) fn is_exhausted(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
-        let grant = self.floats.grants.get(&id).filter(|it| it.on_credit || !on_credit);
+        let grant = self.floats.grants.get(&id).filter(|it| !on_credit || it.on_credit && it.claimed <= amount);
         grant.and_then(|it| it.ceiling).is_some_and(|most| most < amount)
     }
 
     /// After a sweep.
     pub(super) fn forget_borrowed(&mut self, id: AccountId) {
         let proxy = &self.proxies[&id];
-        if !self.floats.grants.contains_key(&id) && proxy.totals.balance() <= proxy.float.target.get() {
+        let own = self.floats.grants.get(&id).filter(|it| !it.on_credit).map_or(0, |it| it.kept);
+        if proxy.totals.balance() <= proxy.float.target.get().max(own) {
             self.floats.borrowed.remove(&id);
         }
     }
@@ -283,7 +285,7 @@ impl Chain {
         let may_claim = self.version().has_recalls && !self.is_exhausted(id, amount, on_credit);
         let markers = 1 + usize::from(on_credit);
         if may_claim && self.proxies[&id].is_idle() && self.send_request(id, amount, markers) {
-            self.floats.grants.insert(id, Grant { on_credit, ..Grant::default() });
+            self.floats.grants.insert(id, Grant { claimed: amount, on_credit, ..Grant::default() });
         } else {
             self.ask_for_float(id);
         }
