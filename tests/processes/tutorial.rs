@@ -1,4 +1,4 @@
-//! The commands of docs/tutorial.md work in their order, and print what the page shows.
+//! The commands of the tutorial and the recipes work in their order, and print what the pages show.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -83,6 +83,7 @@ fn the_tutorial_prints_what_its_page_shows() {
     let _cluster = Cluster::in_directory(scratch);
     let outputs_checked = follow_page("tutorial.md", &folder);
     assert!(outputs_checked >= 10, "only {outputs_checked} outputs were found on the page");
+    assert_ne!(follow_page("integrate/recipes.md", &folder), 0, "the recipes show no output");
 }
 
 /// Runs the commands of a page of docs/ in `folder`. Returns how many outputs it has compared.

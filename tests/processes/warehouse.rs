@@ -182,6 +182,27 @@ fn a_warehouse_in_a_bucket_catches_up_after_its_store_was_killed() {
     cluster.run(&["merchants", "--settled"]);
     wait_for_rows(&cluster);
     assert_eq!(totals(), all);
+    check_transactions_and_debts(&cluster, &["--cache", shown(&cache)]);
     cluster.stop();
     cluster.says("warehouse verify", 0, &["The warehouse is intact"]);
+}
+
+/// Ann borrows 10.00. The reversed tip repays 2.00, and 3.00 are written off.
+fn check_transactions_and_debts(cluster: &Cluster, options: &[&str]) {
+    cluster.open_market();
+    cluster.says("pay issuer platform 50.00", 0, &[]);
+    cluster.says("credit set ann --lender platform --limit 20.00", 0, &[]);
+    let order = cluster
+        .id_of("transactions create ann --leg tip,ann,shop,2.00 --leg fare,ann,shop,108.00,credit");
+    let reversal = cluster.id_of(&format!("transactions reverse {order} --leg tip"));
+    cluster.says("credit write-off ann 3.00", 0, &[]);
+    cluster.says("accounts show ann", 0, &["owes 5.00 GBP"]);
+    wait_for_rows(cluster);
+    let legs = r#"select role, sum(amount), "transaction" from transaction_legs group by all order by all"#;
+    let sums = format!(
+        "leg,110.00,{order}\nloan,10.00,{order}\nrepayment,2.00,\nreversal,2.00,{reversal}"
+    );
+    assert_eq!(sql(cluster, options, legs), sums);
+    let debts = "select borrowed, repaid, written_off, debt from debts";
+    assert_eq!(sql(cluster, options, debts), "10.00,2.00,3.00,5.00");
 }

@@ -137,7 +137,24 @@ fn a_member_is_warned_refused_and_settled_and_sees_only_its_own_figures() {
     after("from=now").is(200, &json!({"data": []}));
     after("after=c999").has_problem(400, "cluster_refused");
     assert_eq!(column(&json!(bravo.api.events("").0), "/type"), ["payment.committed"; 3].join(" "));
+    a_transaction_needs_headroom_for_all_its_legs(&bravo, &shop);
+    assert_eq!(positions(&alpha), "200 -200 0");
     check_supply_and_rights(&mut alpha, &bravo);
+}
+
+/// Bravo's cover is 15.00.
+fn a_transaction_needs_headroom_for_all_its_legs(bravo: &Member<'_>, shop: &str) {
+    let send = |amount: &str| {
+        let ann = json!({"customer": "ann"});
+        let legs = ["goods", "tip"].map(
+            |it| json!({"label": it, "payer": ann, "payee": {"merchant": shop}, "amount": amount}),
+        );
+        let order = json!({"account": ann, "currency": "CHF", "legs": legs});
+        bravo.api.post("/v1/transactions", amount, &order)
+    };
+    done(|| send("100"));
+    send("700").has_problem(429, "no_headroom");
+    bravo.api.ann_has(3_400);
 }
 
 fn check_warnings(alpha: &Member<'_>, bravo: &Member<'_>) {

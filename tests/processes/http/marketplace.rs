@@ -2,8 +2,11 @@
 //!
 //! The [`shop`] repeats each request until it has an answer, and keeps its own books. At the end,
 //! [`checks`] compares those with the ledger, the index, the statements and a webhook.
+//! [`rides`] then does the same for transactions, reversals and credit.
 
 mod checks;
+mod ride_books;
+mod rides;
 mod shop;
 
 use std::time::Duration;
@@ -23,7 +26,9 @@ const MERCHANTS: [&str; 2] = ["florist", "platform"];
 
 #[test]
 fn all_records_agree_after_kills_on_sqlite() {
-    trade(&Cluster::up(SHAPE), None);
+    let cluster = Cluster::up(SHAPE);
+    let (gateways, receiver) = trade(&cluster, None);
+    rides::run(&cluster, gateways, &receiver);
 }
 
 #[test]
@@ -33,7 +38,7 @@ fn all_records_agree_after_kills_on_postgres() {
     trade(&cluster, Some(&postgres));
 }
 
-fn trade(cluster: &Cluster, postgres: Option<&Postgres>) {
+fn trade(cluster: &Cluster, postgres: Option<&Postgres>) -> (Vec<Api>, Receiver) {
     let (mut gateways, receiver) = (vec![Api::start(cluster, LOOPBACK)], Receiver::start());
     let shop = Shop::new(&gateways[0]);
     shop.open(&json!({"url": receiver.url, "batch_size": 5}));
@@ -64,4 +69,5 @@ fn trade(cluster: &Cluster, postgres: Option<&Postgres>) {
     shop.withdraw();
     checks::all_agree(&gateways, &receiver, &shop.into_books());
     cluster.says("books", 0, &["balance"]);
+    (gateways, receiver)
 }

@@ -79,6 +79,7 @@ fn a_policy_limits_charges_and_demands_approvals() {
     let refused = a_refusal_names_its_rule(&api);
     let charged = fees_show_once(&api);
     an_approval_is_signed_like_a_joint_signature(&api);
+    the_legs_of_a_transaction_count_together(&api);
     let applied = json!([{"policy": "wallet", "owner": "institution", "version": 1}]);
     api.get(&format!("/v1/payments/{before}/policies")).is(200, &json!({"payer": []}));
     api.get(&format!("/v1/payments/{charged}/policies")).is(200, &json!({"payer": applied}));
@@ -196,6 +197,24 @@ fn an_approval_is_signed_like_a_joint_signature(api: &Api) {
     for replayed in [false, true] {
         api.pay("large", &approved).is(201, &json!({"replayed": replayed}));
     }
+}
+
+fn the_legs_of_a_transaction_count_together(api: &Api) {
+    let ann = json!({"customer": "ann"});
+    let legs = ["goods", "tip"].map(
+        |it| json!({"label": it, "payer": ann, "payee": {"merchant": "shop"}, "amount": "1001"}),
+    );
+    let order = json!({"account": ann, "currency": "GBP", "legs": legs, "fee_max": "10"});
+    let before: u64 = api.get("/v1/customers/ann").field("balance").parse().unwrap();
+    let dry = api.post("/v1/dry-runs/transactions", "order", &order);
+    let dry = dry.is(200, &json!({"refusal": "approval_missing"}));
+    api.post("/v1/transactions", "order", &order).has_problem(400, "approval_missing");
+    let approved = with(order, &json!({"approval": approval(&dry)}));
+    for replayed in [false, true] {
+        let paid = api.post("/v1/transactions", "order", &approved);
+        assert_eq!(paid.is(201, &json!({"replayed": replayed})).json["fees"][0]["amount"], "10");
+    }
+    api.ann_has(before - 2_012);
 }
 
 /// The two payees are on different chains.

@@ -1,15 +1,19 @@
-//! Two signers pay, hold and split by HTTP, and one of them objects to a reset.
+//! Two signers pay, hold and split by HTTP, and one of them objects to a reset. Others end an escrow.
+
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tributary_types::{Hash, SigningKey};
 
-use super::{market, payment, with};
+use super::policies::signed;
+use super::{Api, market, new_key, payment, with};
+use crate::cluster::{Cluster, eventually};
 
 const PATH: &str = "/v1/customers/ann/signers";
 
 #[test]
 fn two_signers_pay_once_and_one_ends_a_reset() {
-    let (api, _cluster) = market();
+    let (mut api, cluster) = market();
     let keys = [1, 2].map(|it| SigningKey::from_seed([it; 32]));
     let sign = |count: usize, hash: String| -> Vec<Value> {
         let hash: Hash = hash.parse().unwrap();
@@ -54,4 +58,66 @@ fn two_signers_pay_once_and_one_ends_a_reset() {
     let objection =
         with(step("object_to_reset"), &json!({"signatures": sign(1, dry.field("signing_hash"))}));
     api.post(PATH, "", &objection).is(200, &json!({"version": 1, "reset": null}));
+    two_of_three_keys_end_an_escrow(&mut api, &cluster);
+}
+
+/// An object with the `approval` of these keys, for the request of this dry run.
+pub fn approval(keys: &[SigningKey], dry: &Value) -> Value {
+    let hash = dry["approval_hash"].as_str().unwrap_or_else(|| panic!("nothing to sign: {dry}"));
+    let signatures: Vec<_> = keys.iter().map(|it| signed(it, hash)[0].take()).collect();
+    json!({"approval": {"expires_ms": dry["approval_expires_ms"], "signatures": signatures}})
+}
+
+fn two_of_three_keys_end_an_escrow(api: &mut Api, cluster: &Cluster) {
+    cluster.says("accounts open bob --currency GBP", 0, &[]);
+    cluster.says("pay issuer bob 10.00", 0, &[]);
+    let keys = [3, 4, 5].map(|it| SigningKey::from_seed([it; 32]));
+    let (public, document) = (keys.each_ref().map(|it| it.public()), "cd".repeat(32));
+    let escrow = |threshold: u16| json!({"escrow": {"threshold": threshold, "keys": public, "document": document}});
+    let hold = with(payment(800), &json!({"payer": "bob", "seconds": 600}));
+    let make = |threshold| api.post("/v1/holds", "escrow", &with(hold.clone(), &escrow(threshold)));
+    make(4).is(400, &json!({"field": "escrow"}));
+    let id = make(2).is(201, &escrow(2)).field("id");
+    make(1).has_problem(422, "key_reused");
+
+    let part = json!({"amount": "300", "currency": "GBP"});
+    for (step, body, is_valid, remaining) in [
+        ("captures", part.clone(), false, "800"),
+        ("captures", with(part, &json!({"document": document})), true, "500"),
+        ("void", json!({}), true, "0"),
+    ] {
+        let dry = api.post(&format!("/v1/dry-runs/holds/{id}/{step}"), step, &body);
+        let dry = dry.is(200, &json!({"refusal": "approval_missing"})).json;
+        assert_eq!(dry["approvals"][0]["keys"], json!(public));
+        let send =
+            |more| api.post(&format!("/v1/holds/{id}/{step}"), step, &with(body.clone(), &more));
+        send(json!({})).blames("approval", "in escrow");
+        send(approval(&keys[..1], &dry)).has_problem(400, "approval_missing");
+        for replayed in [false, true] {
+            let reply = send(approval(&keys[1..], &dry));
+            match is_valid {
+                true => reply.is(201, &json!({"replayed": replayed})),
+                false => reply.has_problem(400, "approval_missing"),
+            };
+        }
+        api.get(&format!("/v1/holds/{id}"))
+            .is(200, &with(escrow(2), &json!({"remaining": remaining})));
+    }
+    api.get("/v1/customers/bob").is(200, &json!({"balance": "700", "held": "0"}));
+
+    // The other hold is ann's plain one.
+    api.key = new_key(cluster, "--merchant", "shop");
+    let listed = eventually("the index has both holds", Duration::from_secs(60), || {
+        api.get("/v1/holds?merchant=shop").json["data"]
+            .as_array()
+            .filter(|it| it.len() == 2)
+            .cloned()
+    });
+    let events = api.events("merchant=shop").0.into_iter().map(|mut it| it["data"].take());
+    let holds: Vec<_> = events.filter(|it| it["status"] == "held").chain(listed).collect();
+    assert_eq!(holds.len(), 4);
+    for hold in holds {
+        let expected = if hold["id"] == id { escrow(2) } else { json!({}) };
+        assert!(hold["escrow"] == expected["escrow"] && hold["escrow_missing"].is_null(), "{hold}");
+    }
 }

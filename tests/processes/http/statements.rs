@@ -31,6 +31,11 @@ fn a_merchant_downloads_its_statement_in_every_format() {
 
     api.get(&format!("{path}?from=2026-03-02&to=2026-03-01")).is(400, &json!({"field": "to"}));
     api.get("/v1/merchants/platform/statement").has_problem(403, "forbidden");
+    for (account, status) in
+        [("merchants/shop", 200), ("merchants/platform", 403), ("customers/ann", 403)]
+    {
+        api.get(&format!("/v1/{account}/balance?at=2001-01-01")).is(status, &json!({}));
+    }
     days_and_times_are_those_of_a_zone(&api, &cluster);
 }
 
@@ -88,4 +93,17 @@ fn a_past_period_has_a_full_first_page_and_its_own_balances() {
         api.get(&format!("/v1/merchants/shop/statement?from={end}")).json["summary"].take();
     let balances = [&summary["opening_balance"], &summary["closing_balance"]];
     assert_eq!(balances, [&json!(count.to_string()), &json!((count + 501).to_string())]);
+
+    for (kind, name, balance) in
+        [("merchants", "shop", count), ("customers", "ann", 10_000 - count)]
+    {
+        let read = |query: &str| api.get(&format!("/v1/{kind}/{name}/balance{query}"));
+        let past = read(&format!("?at={end}"))
+            .is(200, &json!({"balance": balance.to_string(), "debt": "0"}));
+        assert_eq!(cluster.json(&[kind, "balance", name, "--at", end]), past.json);
+        read("?at=2001-01-01").is(200, &json!({"balance": "0", "debt": "0"}));
+        read("?at=2999-01-01").has_problem(400, "invalid_request").blames("at", "still to come");
+        read("").has_problem(400, "invalid_request");
+        api.get(&format!("/v1/{kind}/nobody/balance?at={end}")).has_problem(404, "not_found");
+    }
 }

@@ -7,7 +7,7 @@ use tributary_client::{ChainId, SetRules, SigningKey, wall_clock};
 
 use super::{Api, Reply, new_key, payment, with};
 use crate::backup::Vault;
-use crate::cluster::{Cluster, SMALL, scratch, wait_until};
+use crate::cluster::{Cluster, SMALL, scratch, text, wait_until};
 use crate::versions::{Programs, THIRD};
 
 const DAY_SECONDS: u64 = 24 * 3_600;
@@ -276,7 +276,7 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
         api.step(id, "rebook").is(200, &json!({"is_lost": false})).is(200, &texts);
     }
     cluster.run(&["accounts", "unfreeze", "ann"]);
-    the_third_release_replays(&cluster, [("return", &return_lost), ("rebook", &uncovered)]);
+    the_third_release_replays(&api, &cluster, [("return", &return_lost), ("rebook", &uncovered)]);
     api.step(&both_lost, "return").is(200, &json!({"replayed": true}));
     assert_eq!(api.withdrawn("lost=true"), [16]);
     api.ann_has(9_995);
@@ -298,13 +298,43 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
 }
 
 /// It knows no proofs, but finds these steps under the same keys.
-fn the_third_release_replays(cluster: &Cluster, steps: [(&str, &String); 2]) {
+fn the_third_release_replays(api: &Api, cluster: &Cluster, steps: [(&str, &String); 2]) {
     let scratch = scratch();
     let Some(released) = Programs::released(THIRD, scratch.path()) else { return };
     for (step, id) in steps {
         let done = released.json(cluster.path(), &["withdrawals", step, id.as_str()]);
         assert_eq!(done["replayed"], true, "{done}");
     }
+    it_sees_legs_as_payments(&released, cluster);
+
+    let key = cluster.run(&["api", "keys", "create", "bank-job", "--scopes", "withdraw,read"]);
+    assert!(released.run(cluster.path(), &["api", "keys"]).contains("bank-job"));
+    let (bearer, (step, id)) = (format!("Bearer {}", key.trim()), steps[0]);
+    api.send(
+        "POST",
+        &format!("/v1/withdrawals/{id}/{step}"),
+        &[("authorization", bearer.as_str())],
+        "{}",
+    )
+    .is(200, &json!({"replayed": true}));
+}
+
+fn it_sees_legs_as_payments(released: &Programs, cluster: &Cluster) {
+    cluster.says("accounts open eve --currency GBP", 0, &[]);
+    cluster.says("pay issuer eve 9.00", 0, &[]);
+    let legs = "--leg tip,eve,shop,2.00 --leg fare,eve,shop,7.00 --leg fee,shop,platform,1.00";
+    let id = cluster.id_of(&format!("transactions create eve {legs}"));
+    cluster.says(&format!("transactions reverse {id} --leg tip"), 0, &[]);
+    cluster.says(&format!("transactions show {id}"), 0, &["tip eve shop 2.00 GBP 2.00 GBP"]);
+    assert!(released.run(cluster.path(), &["payment", &id]).contains("committed"));
+    let statement = released.json(cluster.path(), &["statement", "shop"]);
+    let amounts = statement["movements"].as_array().unwrap().iter().map(|it| &it["amount"]);
+    assert_eq!(Vec::from_iter(amounts), ["200", "700", "-100", "-200"]);
+    assert_eq!(statement["summary"]["closing_balance"], "600");
+    let refund =
+        released.run_raw(cluster.path(), &["refund", &id, "0.01", "--refunded-before", "2.00"]);
+    let said = text(&refund.stdout) + &text(&refund.stderr);
+    assert!(refund.status.code() == Some(1) && said.contains("refund_exceeds_payment"), "{said}");
 }
 
 /// A payment of one penny brings the chain's time forward, by an hour with each block.

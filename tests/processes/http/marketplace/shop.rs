@@ -34,7 +34,7 @@ fn texts(order: &str, step: &str) -> Value {
     json!({"reference": order, "description": description, "metadata": {"order": order}})
 }
 
-fn money(amount: i64) -> Value {
+pub fn money(amount: i64) -> Value {
     json!({"amount": amount.to_string(), "currency": "GBP"})
 }
 
@@ -149,15 +149,20 @@ impl Shop {
         assert!(self.books.lock().unwrap().insert(id, entry).is_none());
     }
 
+    pub fn post(&self, path: &str, key: &str, body: &Value, expected: u16) -> Value {
+        let (status, reply) = self.answer(path, key, body);
+        assert_eq!(status, expected, "{path} {key} {body}: {reply}");
+        reply
+    }
+
     /// Repeats the request, at each gateway in turn, until its outcome is known.
-    fn post(&self, path: &str, key: &str, body: &Value, expected: u16) -> Value {
+    pub fn answer(&self, path: &str, key: &str, body: &Value) -> (u16, Value) {
         let (status, text) = eventually(&format!("an answer to {path} {key}"), WAIT, || {
             self.try_post(path, key, body)
                 .ok()
                 .filter(|it| !matches!(it.0, 202 | 409 | 429 | 503 | 504))
         });
-        assert_eq!(status, expected, "{path} {key}: {text}");
-        serde_json::from_str(&text).unwrap()
+        (status, serde_json::from_str(&text).expect(&text))
     }
 
     fn try_post(&self, path: &str, key: &str, body: &Value) -> Result<(u16, String), ureq::Error> {
@@ -165,6 +170,8 @@ impl Shop {
         let url = &urls[self.requests.fetch_add(1, Ordering::Relaxed) % urls.len()];
         let request = self.agent.post(format!("{url}/v1/{path}")).content_type("application/json");
         let request = request.header("authorization", format!("Bearer {}", self.key));
+        // A dry run needs the key of its request.
+        let path = path.trim_start_matches("dry-runs/");
         let request = request.header("idempotency-key", format!("{path} {key}"));
         let mut reply = request.send(body.to_string())?;
         Ok((reply.status().as_u16(), reply.body_mut().read_to_string()?))
