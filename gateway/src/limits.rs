@@ -90,6 +90,8 @@ pub const NAMES_MAX: usize = 3_000_000;
 /// While other names are being looked up, a missing name waits this long for more.
 pub const NAME_JOIN_TIME: Duration = Duration::from_millis(5);
 
+/// A list from the index waits this long for a chain's escrows, so it answers while that chain is down.
+pub const ESCROW_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Of reading an account's history for a past balance.
 pub const BALANCE_TIME_MAX: Duration = Duration::from_secs(60);
 /// Streams of events and statements that are being sent, and past balances that are being read.

@@ -16,6 +16,7 @@ use crate::access::caller::Caller;
 use crate::accounts::parties::AccountType;
 use crate::accounts::party_names::PartyDetails;
 use crate::features::compliance::policies::{Fee, PaidFees};
+use crate::limits::ESCROW_WAIT_MAX;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 
@@ -169,7 +170,7 @@ impl Hold {
             let (until, status) = (it.held_until().unwrap_or(it.time), it.hold_status());
             holds.push(Self::new(&it.payment, currency, it.remaining(), until, status, texts));
         }
-        let escrows = read_escrows(&caller.client(), entries).await;
+        let escrows = read_escrows(&caller.client().with_deadline(ESCROW_WAIT_MAX), entries).await;
         for (hold, escrow) in holds.iter_mut().zip(escrows) {
             (hold.escrow, hold.escrow_missing) = escrow_fields(escrow);
         }

@@ -106,8 +106,8 @@ pub struct Payment {
     /// In the reply to a submission, for people: a name without a type belongs to both a customer and a merchant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<&'static str>,
-    /// When one is read by its id: `true` if another institution has sent it. It then says nothing about
-    /// a payment that you have sent under this id.
+    /// When one is read by its id: `true` if another institution has sent it, or may have for an escrow.
+    /// It then says nothing about a payment that you have sent under this id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_foreign: Option<bool>,
     /// When reading: the time of its block.

@@ -21,7 +21,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::accounts::Account;
-use crate::limits::{PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
+use crate::limits::{ESCROW_WAIT_MAX, PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
 use crate::payments::hold::{escrow_fields, read_escrows};
 use crate::payments::index::{self, IndexCoverage};
 use crate::payments::payment::Payment;
@@ -234,7 +234,7 @@ async fn pending_of(
 
 async fn shown(caller: &Caller, entries: &[Entry]) -> Result<Vec<Payment>, Problem> {
     let mut data = Vec::with_capacity(entries.len());
-    let escrows = read_escrows(&caller.client(), entries).await;
+    let escrows = read_escrows(&caller.client().with_deadline(ESCROW_WAIT_MAX), entries).await;
     for (entry, escrow) in entries.iter().zip(escrows) {
         let mut shown = index::shown(entry, caller.currency(entry.payment.asset).await?);
         (shown.escrow, shown.escrow_missing) = escrow_fields(escrow);

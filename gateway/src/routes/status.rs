@@ -137,15 +137,11 @@ pub async fn get_payment(
     shown = shown.with_fees(caller.recorded_fees(&payment, at.chain, &at.receipt).await);
     let rule = caller.rule_of(&payment, at.chain, &at.receipt).await;
     shown.rule = rule.map(|it| Box::new(it.into()));
-    shown.is_foreign = client.is_foreign(&payment, &at.receipt).then_some(true);
+    let is_foreign = client.may_be_foreign(at.chain, at.position, &payment, &at.receipt);
+    shown.is_foreign = Box::pin(is_foreign).await?.then_some(true);
     let place = [(at.chain, at.position, at.receipt.link())];
     if let Some(role) = Box::pin(client.leg_roles(&place)).await?.pop().flatten() {
         shown = shown.with_role(role);
-        // The payee's institution sends a leg on a hold.
-        if shown.capture_of.is_some() {
-            let is_foreign = payment.credit.institution() != client.institution();
-            shown.is_foreign = is_foreign.then_some(true);
-        }
     }
     caller.fill(vec![&mut shown]).await;
     Ok(Json(shown))

@@ -71,7 +71,11 @@ impl Client {
     }
 
     pub(crate) async fn has_version_9(&self, chain: ChainId) -> Result<bool, AskError> {
-        Ok(self.admin().rules_of(chain).await?.value.version > RULES_OF_THIRD_RELEASE)
+        match self.admin().rules_of(chain).await {
+            // Release 0.1 does not know this query either.
+            Err(AskError::Refused(_)) => Ok(false),
+            rules => Ok(rules?.value.version > RULES_OF_THIRD_RELEASE),
+        }
     }
 
     async fn is_key_kept(&self, key: KeyScope) -> Result<bool, AskError> {

@@ -128,16 +128,19 @@ impl Client {
     /// As [`Client::credit_line`].
     pub async fn credit_lines(&self, accounts: &[AccountId]) -> Result<Vec<Option<CreditLine>>, AskError> {
         self.following(|client| async move {
-            let (mut by_chain, mut lines) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+            let (mut by_chain, mut lines) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<AccountId, CreditLine>::new());
             for &account in accounts {
-                if client.access().covers(account) && account.slot().is_some() {
-                    by_chain.entry(client.chain_of(account)).or_default().push(account);
+                if account.slot().is_some() {
+                    // A successor may read a leaver's accounts, but not in one query with others.
+                    let other = (!client.access().covers(account)).then(|| account.institution());
+                    by_chain.entry((client.chain_of(account), other)).or_default().push(account);
                 }
             }
-            for (chain, accounts) in by_chain {
+            for ((chain, other), accounts) in by_chain {
                 for page in accounts.chunks(PAGE_ENTRIES_MAX as usize) {
-                    for line in client.credit_lines_on(chain, page).await? {
-                        lines.insert(line.value.account, line.value);
+                    match client.credit_lines_on(chain, page).await {
+                        Err(AskError::Denied(_)) if other.is_some() => break,
+                        read => lines.extend(read?.into_iter().map(|it| (it.value.account, it.value))),
                     }
                 }
             }

@@ -10,12 +10,13 @@ use tributary_decisions::sdk::verdict::{ChainAnswer, LocatedOutcome, PaymentRepo
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, ChainId, Link, OutcomeCode, PaymentId, Receipt, millis,
+    AccountClass, AccountId, ChainId, Link, OutcomeCode, PaymentId, Position, Receipt, millis,
 };
 
 use crate::connect::client::Client;
 use crate::errors::{AskError, FinalError};
 use crate::read::chain_outcome::{ChainOutcome, withheld};
+use crate::{Funding, LegRole};
 
 const FINAL_POLL_INTERVAL_MS: u64 = 20;
 /// Payments that one call polls at the same time.
@@ -103,7 +104,7 @@ impl Client {
                     answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
                 let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
                 answers.sort_by_key(|answer| answer.chain);
-                let report = client.report_of(id, wanted, answers);
+                let report = client.report_of(id, wanted, answers).await?;
                 if may_be_withheld && report.verdict.outcome().is_none() {
                     return Err(withheld(id));
                 }
@@ -113,22 +114,35 @@ impl Client {
         })
     }
 
-    fn report_of(
+    async fn report_of(
         &self,
         id: PaymentId,
         wanted: Wanted<'_>,
         mut answers: Vec<ChainAnswer>,
-    ) -> PaymentReport {
+    ) -> Result<PaymentReport, AskError> {
         let (shape, window_back_ms) =
             (self.known_shape(), self.genesis().parameters.id_window_back_ms);
         if let Wanted::Exactly(payment) = wanted {
-            return judge(id, Some(payment), &answers, &shape.routes, window_back_ms);
+            return Ok(judge(id, Some(payment), &answers, &shape.routes, window_back_ms));
         }
+        let mut known = Vec::new();
+        for answer in &answers {
+            if let Some(found) = &answer.found
+                && let Some(payment) = found.payment
+            {
+                let read = self.may_be_foreign(answer.chain, found.position, &payment, &found.receipt);
+                known.push(((payment, found.receipt), Box::pin(read).await?));
+            }
+        }
+        let is_foreign = |payment: Payment, receipt: Receipt| {
+            let read = known.iter().find(|it| it.0 == (payment, receipt));
+            read.map_or_else(|| self.is_foreign(&payment, &receipt), |it| it.1)
+        };
         let found =
             |it: &ChainAnswer| it.found.as_ref().and_then(|it| Some((it.payment?, it.receipt)));
         // Older nodes also show the refusals that strangers have caused.
         let own = answers.iter().filter_map(found).find(|(payment, receipt)| {
-            !self.is_foreign(payment, receipt) && !needs_no_right(receipt.code)
+            !is_foreign(*payment, *receipt) && !needs_no_right(receipt.code)
         });
         let is_of_others = |it: &Payment| match wanted {
             Wanted::Of(own) => self.access().covers(own) && it.debit != own && it.credit != own,
@@ -137,7 +151,7 @@ impl Client {
         let mut others = Vec::new();
         for answer in &mut answers {
             if let Some((payment, receipt)) = found(answer)
-                && self.is_foreign(&payment, &receipt)
+                && is_foreign(payment, receipt)
                 && (own.is_some_and(|it| it.0 != payment) || is_of_others(&payment))
             {
                 answer.found = None;
@@ -147,9 +161,9 @@ impl Client {
         let mut report = judge(id, None, &answers, &shape.routes, window_back_ms);
         let shown = report.payment.zip(report.verdict.outcome());
         report.is_foreign =
-            shown.is_some_and(|(payment, at)| self.is_foreign(&payment, &at.receipt));
+            shown.is_some_and(|(payment, at)| is_foreign(payment, at.receipt));
         report.others.extend(others);
-        report
+        Ok(report)
     }
 
     /// Whether another institution than this client's sends such a payment. That is the payer's, or
@@ -162,6 +176,34 @@ impl Client {
             || matches!(receipt.code, CaptureExceedsHold | HoldNotOpen | Voided);
         let sender = if ends_hold { payment.credit } else { payment.debit };
         self.access().institution().is_some_and(|own| own != sender.institution())
+    }
+
+    /// As [`Client::is_foreign`], with what a receipt does not tell. The payee's institution sends a leg on
+    /// a hold. Either of two institutions can end their escrow, so neither may take that for its own request.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    #[doc(hidden)]
+    pub async fn may_be_foreign(&self, chain: ChainId, position: Position, payment: &Payment, receipt: &Receipt) -> Result<bool, AskError> {
+        let (own, payee) = (self.access().institution(), payment.credit.institution());
+        let hold = match receipt.link() {
+            _ if own.is_none() || payment.debit.institution() == payee => None,
+            _ if receipt.code == OutcomeCode::Voided => self.voided_holds(chain, &[position]).await?.pop().flatten(),
+            Some(Link::CaptureOf(hold)) => Some(hold),
+            link => match self.leg_roles(&[(chain, position, link)]).await?.pop().flatten() {
+                Some(LegRole::Requested { funding: Funding::Hold(hold), .. }) => Some(hold),
+                _ => None,
+            },
+        };
+        match hold {
+            None => Ok(self.is_foreign(payment, receipt)),
+            Some(_) if own != Some(payee) => Ok(true),
+            Some(hold) => match self.escrow(payment.debit, hold).await {
+                // An old router cannot tell, and a merchant may not read another one's hold.
+                Err(AskError::Refused(_) | AskError::Denied(_)) => Ok(false),
+                escrow => Ok(escrow?.is_some()),
+            },
+        }
     }
 
     /// Leaves out an HF chain that is late and not needed.

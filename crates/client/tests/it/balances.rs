@@ -7,10 +7,12 @@ use tributary_client::{AccountClass, Amount, AskError, Hash, PaymentId, SigningK
 use tributary_ledger::Ledger;
 use tributary_types::{AccountId, Slot};
 use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::router::{RouterError, RouterReply};
 
 use crate::router::{
     ASSET, HF_CHAIN, INSTITUTION, Setup, USER_CHAINS, answer, read, validator_key,
 };
+use crate::submit::draft;
 
 #[tokio::test]
 async fn the_balance_is_that_of_a_valid_proof() {
@@ -42,4 +44,12 @@ async fn the_balance_is_that_of_a_valid_proof() {
             assert!(matches!(found, Err(AskError::OtherAnswer { .. })), "{found:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_router_that_cannot_tell_the_rules_has_no_credit_lines() {
+    let (setup, refusal) = (Setup::new(), RouterError::Refused("malformed message".to_owned()));
+    let (router, _) = setup.router(move |_| Some(RouterReply::Error(refusal.clone())));
+    let line = setup.client(&[&router]).await.credit_line(draft(0).payment().debit).await;
+    assert!(line.unwrap().is_none());
 }

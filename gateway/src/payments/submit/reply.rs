@@ -163,7 +163,14 @@ impl Submission {
         };
         let mut problem = match caller.require(Scope::Read) {
             Ok(()) => self.problem(error),
-            Err(_) => self.problem(error.without_balance(self.request.sent().debit)),
+            Err(_) => {
+                let mut problem = self.problem(error.without_balance(self.request.sent().debit));
+                if self.purpose().transaction().is_some() && problem.is(OutcomeCode::InsufficientFunds) {
+                    let detail = "a payer's money does not cover its leg in its turn; no leg has moved";
+                    detail.clone_into(&mut problem.0.detail);
+                }
+                problem
+            }
         };
         if let Some((id, Outcome { chain, receipt, .. })) = decided
             && matches!(receipt.code, PolicyRefused | ApprovalMissing | CreditAccountFrozen)
