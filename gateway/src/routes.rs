@@ -92,6 +92,8 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .merge(keys::described())
         .routes(routes!(statements::get_statement))
         .routes(routes!(statements::get_customer_statement))
+        .routes(routes!(statements::get_merchant_balance))
+        .routes(routes!(statements::get_customer_balance))
         .merge(erasures::described())
         .routes(routes!(records::routes::add_document, records::routes::list_records))
         .routes(routes!(records::routes::get_record))

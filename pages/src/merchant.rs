@@ -181,7 +181,8 @@ pub async fn debt(visit: &Visit, blocked: Blocked, asset: AssetId) -> Markup {
         return html! { @if blocked.is_debt_unknown { p #debt { "Any debt is unknown until the router is upgraded." } } };
     };
     let lender = visit.account(line.lender).await;
-    let [owed, limit] = [line.debt, line.limit].map(|it| cell::money(&visit.client.money(it, asset)));
+    let [owed, limit] =
+        [line.debt, line.limit].map(|it| cell::money(&visit.client.money(it, asset)));
     html! { p #debt { "Owes " (owed) " to " (lender) ", of a limit of " (limit) "." } }
 }
 

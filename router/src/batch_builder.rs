@@ -132,7 +132,11 @@ impl BatchBuilder {
             let payments = part.payments.iter().filter_map(|it| it.parse().ok());
             let accounts: BTreeSet<_> = payments
                 .flat_map(|it| [it.debit, routing_account(it.debit, it.credit)])
-                .chain(part.terms.iter().filter_map(|it| Some(it.terms.purpose.transaction()?.account)))
+                .chain(
+                    part.terms
+                        .iter()
+                        .filter_map(|it| Some(it.terms.purpose.transaction()?.account)),
+                )
                 .chain(part.operations.iter().filter_map(|it| it.action.user()))
                 .collect();
             if accounts.is_disjoint(&blocked) {

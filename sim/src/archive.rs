@@ -136,11 +136,13 @@ impl Archive {
 }
 
 fn payments_in(block: &Arc<CertifiedBlock>) -> impl Iterator<Item = ArchivedPayment> {
-    (0..).zip(block.block.outcomes.iter(&block.body)).filter_map(move |(index, (subject, receipt))| {
-        let Subject::Payment(record) = subject else { return None };
-        let payment = record.parse().ok()?;
-        Some(ArchivedPayment { payment, receipt: *receipt, block: Arc::clone(block), index })
-    })
+    (0..).zip(block.block.outcomes.iter(&block.body)).filter_map(
+        move |(index, (subject, receipt))| {
+            let Subject::Payment(record) = subject else { return None };
+            let payment = record.parse().ok()?;
+            Some(ArchivedPayment { payment, receipt: *receipt, block: Arc::clone(block), index })
+        },
+    )
 }
 
 impl ArchivedPayment {

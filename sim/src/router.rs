@@ -114,8 +114,8 @@ impl Router {
             let Some(order) = context.orders.get(*number) else { continue };
             let alone = goes_alone(order, context).then_some(*number);
             // Chains must refuse a wrong form too. A forwarded order cannot follow a moved slot.
-            let tests_form =
-                !context.scenario.growth && order.transaction().is_some_and(|it| it.check().is_err());
+            let tests_form = !context.scenario.growth
+                && order.transaction().is_some_and(|it| it.check().is_err());
             let forwarded_to = (order.is_forwarded() || tests_form).then_some(order.chain);
             let is_payment = matches!(order.item, Item::Pay(..));
             let group = (order.institution, forwarded_to, is_payment, alone);
@@ -313,7 +313,9 @@ fn goes_alone(order: &Order, context: &Context) -> bool {
             order.institution != BANK
         }
         _ if order.transaction().is_some_and(|it| it.legs.len() == TRANSACTION_LEGS_MAX) => true,
-        _ if order.terms.as_ref().is_some_and(|it| it.need_version_9()) => context.has_rules_below(9),
+        _ if order.terms.as_ref().is_some_and(|it| it.need_version_9()) => {
+            context.has_rules_below(9)
+        }
         _ => order.awaits_upgrade(&context.archive),
     }
 }

@@ -261,7 +261,10 @@ pub use tributary_chain::signers::{
 pub use tributary_chain::succession::{
     ChangeValidators, NewValidator, Succession, ValidatorChange, ValidatorOrder,
 };
-pub use tributary_chain::terms::{Escrow, EscrowHold, Funding, Leg, Purpose, SPLIT_LEGS_MAX, TRANSACTION_LEGS_MAX, Terms, TransactionError, TransactionLeg, TransactionTerms};
+pub use tributary_chain::terms::{
+    Escrow, EscrowHold, Funding, Leg, Purpose, SPLIT_LEGS_MAX, TRANSACTION_LEGS_MAX, Terms,
+    TransactionError, TransactionLeg, TransactionTerms,
+};
 pub use tributary_chain::topology::{
     LedgerTopology, ListedAddress, ListedProcess, ListedReplica, ProcessKind, TopologyChange,
     TopologyChangeError,
@@ -297,8 +300,9 @@ pub use tributary_ledger::shape::{
 pub use tributary_ledger::signers::{AccountSigners, PendingReset};
 pub use tributary_ledger::validators::{Validators, ValidatorsView};
 pub use tributary_ledger::{
-    AccountHolds, AccountView, Balance, BookedLeg, BookedTransaction, ChannelStatus, CreditLine, Hold, KeptKey, LegRole, MerchantView, PastWriteOff, ProxyView,
-    RulesView, SettlementStatus, is_remembered, refund_account,
+    AccountHolds, AccountView, Balance, BookedLeg, BookedTransaction, ChannelStatus, CreditLine,
+    Hold, KeptKey, LegRole, MerchantView, PastWriteOff, ProxyView, RulesView, SettlementStatus,
+    is_remembered, refund_account,
 };
 pub use tributary_transport::Credentials;
 pub use tributary_types::payment::Payment;

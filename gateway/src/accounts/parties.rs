@@ -68,7 +68,9 @@ impl TypedAccount {
         match (&self.customer, &self.merchant) {
             (Some(customer), None) => Ok((AccountClass::User, customer.0)),
             (None, Some(merchant)) => Ok((AccountClass::Hf, merchant.0)),
-            _ => Err(Code::InvalidRequest.because("send either `customer` or `merchant`").at(field)),
+            _ => {
+                Err(Code::InvalidRequest.because("send either `customer` or `merchant`").at(field))
+            }
         }
     }
 

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, AccountName, Amount, AssetCode, Detail, Funding, HoldReport, LegRole, Link, MovementKind, OutcomeCode, PaymentId,
-    PaymentKind, Receipt, Reference, TimeMs,
+    AccountId, AccountName, Amount, AssetCode, Detail, Funding, HoldReport, LegRole, Link,
+    MovementKind, OutcomeCode, PaymentId, PaymentKind, Receipt, Reference, TimeMs,
 };
 use tributary_database::texts::{Description, Metadata, Subject, Texts, inline_text};
 use tributary_reports::times::iso;

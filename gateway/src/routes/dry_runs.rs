@@ -6,8 +6,8 @@ use axum::Json;
 use serde::Serialize;
 use tributary_client::compliance::RuleId;
 use tributary_client::{
-    AccountClass, AccountId, Amount, AskError, Client, Funding, Hash, OutcomeCode, Payment, PaymentId,
-    PublicKey, Request, Signers, new_payment_id,
+    AccountClass, AccountId, Amount, AskError, Client, Funding, Hash, OutcomeCode, Payment,
+    PaymentId, PublicKey, Request, Signers, new_payment_id,
 };
 use tributary_reports::actions::{Checks, Prediction};
 use utoipa::ToSchema;

@@ -64,7 +64,8 @@ pub async fn page(visit: Visit) -> Outcome {
         (frame::on_request("Id and proof", &ledger))
     };
     // Each refresh of a past balance would read the history again.
-    let live = if cursor.is_some() || visit.text("at").is_some() { Live::Never } else { Live::Always };
+    let live =
+        if cursor.is_some() || visit.text("at").is_some() { Live::Never } else { Live::Always };
     let part = if is_customer { Part::Customers } else { Part::Explorer };
     Page { title: &title, part, live, csv: Some(&table) }.show(&visit, &content)
 }

@@ -25,7 +25,8 @@ pub async fn of(
     (chain, found): &(ChainId, PaymentFound),
     story: &mut Story,
 ) -> HoldPart {
-    let mut part = HoldPart { amount: payment.amount, facts: Vec::new(), is_open: false, escrow: None };
+    let mut part =
+        HoldPart { amount: payment.amount, facts: Vec::new(), is_open: false, escrow: None };
     match (found.receipt.code, found.receipt.detail()) {
         (OutcomeCode::Held, _) => {
             part.add_hold(visit, payment, story).await;

@@ -136,7 +136,8 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str, zone: &Zone) -> Outcome<Ma
         tokio::join!(shop.visit.texts(&payments), transaction::roles(shop.visit, &entries));
     for (((it, balance), texts), role) in rows.into_iter().zip(texts).zip(roles) {
         let words = PaymentWords::for_account(id, &it.entry.payment, &it.entry.receipt);
-        let word = if is_reversal_or_credit(&it.entry.receipt) { words.shown } else { words.movement };
+        let word =
+            if is_reversal_or_credit(&it.entry.receipt) { words.shown } else { words.movement };
         let kind = transaction::kind_with_label(word, role);
         let order = cell::payment(&it.entry.payment, &texts);
         table.push([

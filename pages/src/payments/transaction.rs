@@ -64,7 +64,8 @@ pub async fn section(visit: &Visit, entry: &HistoryEntry) -> Markup {
         Some(Link::Loan(of)) if of != entry.payment.id => {}
         _ => return html! {},
     }
-    let content = match Transaction::read(visit, entry.payment.id, Some(entry.payment.debit)).await {
+    let content = match Transaction::read(visit, entry.payment.id, Some(entry.payment.debit)).await
+    {
         Ok(found) => legs(visit, &found).await,
         Err(_) => html! { p.empty { "Its legs cannot be shown just now." } },
     };
@@ -74,7 +75,8 @@ pub async fn section(visit: &Visit, entry: &HistoryEntry) -> Markup {
 async fn legs(visit: &Visit, found: &Transaction) -> Markup {
     let sums = if found.reversed.iter().any(Option::is_some) { "~>Reversed" } else { "!Reversed" };
     let mut table = Table::new("Transaction", &["Label", "From", "To", sums, ">Amount"]);
-    for (BookedLeg { payment, role, .. }, reversed) in found.booked.legs.iter().zip(&found.reversed) {
+    for (BookedLeg { payment, role, .. }, reversed) in found.booked.legs.iter().zip(&found.reversed)
+    {
         let label = match role {
             LegRole::Requested { label, .. } => label.as_str(),
             LegRole::Loan => "loan",

@@ -66,7 +66,8 @@ impl AccountChecks {
                     let Ok(payment) = record.parse() else { continue };
                     let is_late = origin.institution.is_none();
                     if !is_late {
-                        let known = self.places.known(&payments_of(&payment, origin.terms), receipt.code);
+                        let known =
+                            self.places.known(&payments_of(&payment, origin.terms), receipt.code);
                         known.map_err(Violation::at("places", header))?;
                     }
                     let booking = self.once.payment(chain, &payment, receipt, origin);

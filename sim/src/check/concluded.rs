@@ -132,7 +132,8 @@ impl Concluded {
             {
                 self.undecided.insert((hash, code));
             } else if code == OutcomeCode::Expired {
-                self.expired.extend(self.is_past(header.chain, subject, origin.terms).then_some(hash));
+                self.expired
+                    .extend(self.is_past(header.chain, subject, origin.terms).then_some(hash));
             } else if is_kept(code) && !receipt.replay {
                 let asker = origin.institution.map(|it| (it, origin.owner_signature.copied()));
                 self.deciders.extend(asker.map(|asker| (hash, asker)));
@@ -267,9 +268,7 @@ impl Concluded {
 /// The account whose slot chooses the chain.
 fn account_of(subject: Subject<'_>, terms: Option<&Terms>) -> Option<AccountId> {
     match subject {
-        Subject::Payment(record) => {
-            record.parse().ok().map(|it| routed_by(&it, terms).1)
-        }
+        Subject::Payment(record) => record.parse().ok().map(|it| routed_by(&it, terms).1),
         Subject::Operation(operation) => operation.action.user(),
     }
 }

@@ -29,16 +29,23 @@ struct Line {
 
 impl Credit {
     /// A block was executed for the first time.
-    pub fn executed(&mut self, body: &Body, outcomes: &BlockOutcomes, tally: &mut Tally) -> Result<(), String> {
+    pub fn executed(
+        &mut self,
+        body: &Body,
+        outcomes: &BlockOutcomes,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
         let linked = outcomes.late.iter().filter_map(|it| Some((it.0.parse().ok()?, it.1.link()?)));
         let mut late: Vec<(Payment, Link)> = linked.collect();
-        let committed = with_terms(body, outcomes).filter(|it| it.1.code.is_committed() && !it.1.replay);
+        let committed =
+            with_terms(body, outcomes).filter(|it| it.1.code.is_committed() && !it.1.replay);
         for (subject, _, origin) in committed {
             match (subject, origin.terms.and_then(|it| it.purpose.transaction())) {
                 (Subject::Operation(operation), _) => self.change(&operation.action, tally),
                 (Subject::Payment(record), Some(transaction)) => {
                     let id = record.parse().map_err(|error| error.to_string())?.id;
-                    let mut asking = transaction.legs.iter().filter(|it| it.funding == Funding::Credit);
+                    let mut asking =
+                        transaction.legs.iter().filter(|it| it.funding == Funding::Credit);
                     for (loan, _) in late.extract_if(.., |it| it.1 == Link::Loan(id)) {
                         if !asking.any(|it| it.payer == loan.credit) {
                             return Err(format!("no leg asks for the loan {loan:?}"));
@@ -80,7 +87,8 @@ impl Credit {
 
     /// Checks the newest state of a chain.
     pub fn state(&self, ledger: &Ledger) -> Result<(), String> {
-        let own = self.0.iter().filter(|it| route_account(*it.0, ledger.routes()) == ledger.chain());
+        let own =
+            self.0.iter().filter(|it| route_account(*it.0, ledger.routes()) == ledger.chain());
         for (account, line) in own {
             let found = ledger.credit_line(*account);
             if found.as_ref().map_or(0, |it| it.debt.get()) + line.cleared != line.lent {

@@ -50,8 +50,7 @@ impl RequestOrder {
         for (accounts, outcome) in outcomes {
             if !outcome.receipt.replay
                 && !outcome.receipt.code.is_refused()
-                && let Some(before) =
-                    latest.insert(accounts, outcome)
+                && let Some(before) = latest.insert(accounts, outcome)
             {
                 self.pairs.push([before, outcome]);
             }

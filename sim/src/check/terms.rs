@@ -53,7 +53,11 @@ impl Outcome<'_> {
     }
 
     /// Whether the account's institution has submitted it, or its successor among these.
-    fn is_sent_for(&self, account: AccountId, successors: &[(InstitutionId, InstitutionId)]) -> bool {
+    fn is_sent_for(
+        &self,
+        account: AccountId,
+        successors: &[(InstitutionId, InstitutionId)],
+    ) -> bool {
         let sponsor = account.institution();
         self.institution.is_some_and(|by| by == sponsor || successors.contains(&(by, sponsor)))
     }
@@ -101,7 +105,8 @@ impl TermsChecks {
             .executed(header.time, &payments, strays, tally)
             .map_err(Violation::at("keys", header))?;
         self.splits.executed(&payments, tally).map_err(Violation::at("splits", header))?;
-        transactions::executed(&payments, authority, tally).map_err(Violation::at("transactions", header))?;
+        transactions::executed(&payments, authority, tally)
+            .map_err(Violation::at("transactions", header))?;
         self.holds.expire(header.time, body.is_time_only(), tally);
         payments.iter().try_for_each(|outcome| {
             self.refunds.executed(outcome, tally).map_err(Violation::at("refunds", header))?;

@@ -59,7 +59,11 @@ impl Chain {
     }
 
     /// A successor can end credit, but gives none.
-    pub(super) fn change_credit(&mut self, by: InstitutionId, order: &ChangeCredit) -> Result<(), Refused> {
+    pub(super) fn change_credit(
+        &mut self,
+        by: InstitutionId,
+        order: &ChangeCredit,
+    ) -> Result<(), Refused> {
         let class = if self.is_hf() { AccountClass::Hf } else { AccountClass::User };
         let business = match order.change {
             CreditChange::Set(terms) if !terms.limit.is_zero() => Business::New,
@@ -73,10 +77,16 @@ impl Chain {
         }
     }
 
-    fn set_credit(&mut self, id: AccountId, asset: AssetId, terms: CreditTerms) -> Result<(), Refused> {
+    fn set_credit(
+        &mut self,
+        id: AccountId,
+        asset: AssetId,
+        terms: CreditTerms,
+    ) -> Result<(), Refused> {
         let (lender, limit) = (terms.lender, terms.limit.get());
         let known = self.holder(lender).filter(|_| lender.is_merchant());
-        let owes_another = self.credit_lines.get(&id).is_some_and(|it| it.debt > 0 && it.lender != lender);
+        let owes_another =
+            self.credit_lines.get(&id).is_some_and(|it| it.debt > 0 && it.lender != lender);
         let merchant = self.merchants.get(&id).filter(|_| limit > 0);
         let mistakes = [
             (limit > PAYMENT_MAX, AmountOverflow),
@@ -90,7 +100,8 @@ impl Chain {
         ];
         mistakes.into_iter().find(|it| it.0).map_or(Ok(()), |(_, code)| Err(code))?;
         let (booked_at, write_offs) = (TimeMs::new(0), Vec::new());
-        let new = Line { lender, limit, debt: 0, written_off: 0, due: NEVER, booked_at, write_offs };
+        let new =
+            Line { lender, limit, debt: 0, written_off: 0, due: NEVER, booked_at, write_offs };
         let line = self.credit_lines.remove(&id).unwrap_or(new);
         if limit > 0 || line.booked_at.get() > 0 {
             self.credit_lines.insert(id, Line { lender, limit, ..line });
@@ -120,11 +131,19 @@ impl Chain {
 
     /// The loan of `amount` on top of `debt`, if the line allows it. It can be zero: then the debtor may
     /// spend the money that its debt locks.
-    pub(super) fn loan_for(&self, id: PaymentId, debtor: AccountId, amount: u128, debt: u128) -> Option<Payment> {
+    pub(super) fn loan_for(
+        &self,
+        id: PaymentId,
+        debtor: AccountId,
+        amount: u128,
+        debt: u128,
+    ) -> Option<Payment> {
         let has_order = self.is_blocked(debtor) || self.blocked_amount(debtor) > 0;
-        let line = self.credit_lines.get(&debtor).filter(|it| !has_order && debt + amount <= it.limit)?;
+        let line =
+            self.credit_lines.get(&debtor).filter(|it| !has_order && debt + amount <= it.limit)?;
         let kind = if debtor.is_user() { PaymentKind::Payout } else { PaymentKind::Transfer };
-        let (asset, amount, reference) = (self.holder(debtor)?.asset, Amount::new(amount), Reference::default());
+        let (asset, amount, reference) =
+            (self.holder(debtor)?.asset, Amount::new(amount), Reference::default());
         Some(Payment { id, kind, debit: line.lender, credit: debtor, amount, asset, reference })
     }
 
@@ -138,7 +157,8 @@ impl Chain {
 
     /// Lends a merchant what it lacks for its proxy's claim. `None` if its credit does not cover the claim.
     pub(super) fn lend_for_claim(&mut self, merchant: AccountId, claimed: u128) -> Option<()> {
-        let (id, amount) = (self.late_id(merchant), claimed.saturating_sub(self.own_money(merchant)));
+        let (id, amount) =
+            (self.late_id(merchant), claimed.saturating_sub(self.own_money(merchant)));
         let loan = self.loan_for(id, merchant, amount, self.debt(merchant))?;
         if amount > 0 {
             let (lender, debtor) = self.parties(&loan).ok()?;
@@ -160,7 +180,9 @@ impl Chain {
     pub(super) fn collect_debts(&mut self) {
         for _ in 0..REPAYMENTS_PER_BLOCK_MAX {
             let first = self.credit_lines.iter().map(|(id, it)| (it.due, *id, it.lender)).min();
-            let Some((_, debtor, lender)) = first.filter(|it| it.0 <= self.block.time) else { return };
+            let Some((_, debtor, lender)) = first.filter(|it| it.0 <= self.block.time) else {
+                return;
+            };
             let due = self.collect_debt(debtor, lender);
             self.credit_lines.entry(debtor).and_modify(|it| it.due = due);
         }
@@ -178,7 +200,8 @@ impl Chain {
         {
             (line.debt, line.booked_at) = (line.debt - repaid, line.booked_at.max(time));
             let kind = if debit.is_user() { PaymentKind::Payment } else { PaymentKind::Transfer };
-            let (asset, amount, reference) = (lender.asset, Amount::new(repaid), Reference::default());
+            let (asset, amount, reference) =
+                (lender.asset, Amount::new(repaid), Reference::default());
             let repayment = Payment { id, kind, debit, credit, amount, asset, reference };
             self.pay_added_leg(&repayment, Link::Repayment(id));
         }

@@ -103,7 +103,9 @@ impl Chain {
                 Err(OutcomeCode::Malformed.into())
             }
             _ if is_for_hf != self.is_hf() => Err(OutcomeCode::WrongChain.into()),
-            Action::ChangeCredit(_) | Action::ReserveName(_) if !self.version().has_transactions => {
+            Action::ChangeCredit(_) | Action::ReserveName(_)
+                if !self.version().has_transactions =>
+            {
                 Err(OutcomeCode::Malformed.into())
             }
             Action::ChangeCredit(order) => self.change_credit(by, order),

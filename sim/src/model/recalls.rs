@@ -82,7 +82,11 @@ impl Chain {
     }
 
     /// Whether a claim is on credit; `None` for a marker or another request.
-    pub(super) fn follow_markers(&mut self, source: ChainId, request: &FundRequest) -> Option<bool> {
+    pub(super) fn follow_markers(
+        &mut self,
+        source: ChainId,
+        request: &FundRequest,
+    ) -> Option<bool> {
         let marker = self.floats.marked.remove(&source).filter(|it| it.0 == request.account);
         if self.version().has_recalls && request.amount.is_zero() {
             self.floats.marked.insert(source, (request.account, marker.is_some()));
@@ -92,7 +96,12 @@ impl Chain {
     }
 
     /// Returns whether the answer waits for a recall.
-    pub(super) fn park_claim(&mut self, source: ChainId, request: &FundRequest, on_credit: bool) -> bool {
+    pub(super) fn park_claim(
+        &mut self,
+        source: ChainId,
+        request: &FundRequest,
+        on_credit: bool,
+    ) -> bool {
         let (account, amount) = (request.account, request.amount);
         if self.can_grant(source, account, amount)
             || self.merchants[&account].status == AccountStatus::Frozen
@@ -251,7 +260,11 @@ impl Chain {
 
     /// Whether the last answer shows that this claim would fail.
     pub(super) fn is_exhausted(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
-        let grant = self.floats.grants.get(&id).filter(|it| !on_credit || it.on_credit && it.claimed <= amount);
+        let grant = self
+            .floats
+            .grants
+            .get(&id)
+            .filter(|it| !on_credit || it.on_credit && it.claimed <= amount);
         grant.and_then(|it| it.ceiling).is_some_and(|most| most < amount)
     }
 
@@ -296,7 +309,8 @@ impl Chain {
         let open = self.floats.grants.get_mut(&id).filter(|it| it.until.is_none());
         let Some(grant) = open else { return granted };
         let (kept, ceiling) = if granted < asked { (0, Some(granted)) } else { (granted, None) };
-        *grant = Grant { kept, ceiling, until: Some(self.block.time.plus_ms(GRANT_KEPT_MS)), ..*grant };
+        *grant =
+            Grant { kept, ceiling, until: Some(self.block.time.plus_ms(GRANT_KEPT_MS)), ..*grant };
         if grant.on_credit && kept > 0 && self.proxies[&id].float.target.is_zero() {
             self.floats.borrowed.insert(id);
         }

@@ -93,7 +93,8 @@ impl Request {
                 )
             }
             Purpose::Transaction(it) => {
-                let bare = TransactionTerms { account: it.account, legs: it.legs.clone(), reversal: None };
+                let bare =
+                    TransactionTerms { account: it.account, legs: it.legs.clone(), reversal: None };
                 (Some(Purpose::Transaction(Box::new(bare))), None)
             }
             other => (Some(other.clone()), None),

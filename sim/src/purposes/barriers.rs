@@ -116,7 +116,9 @@ impl Scene {
         movements.extend(ways.map(|way| (customer, merchant, way)));
         if has_transactions(it) {
             let ways = [Way::TransactionLeg(Funding::Balance), Way::PassedOn];
-            for (payer, payee) in [customer, shop].into_iter().flat_map(|it| [(it, merchant), (it, neighbour)]) {
+            for (payer, payee) in
+                [customer, shop].into_iter().flat_map(|it| [(it, merchant), (it, neighbour)])
+            {
                 movements.extend(ways.map(|way| (payer, payee, way)));
             }
         }
@@ -149,7 +151,9 @@ impl Scene {
                 it.send(&payment, Purpose::Capture(hold.id))?;
             }
             Way::Capture(hold) => _ = it.send(&payment, Purpose::Capture(hold))?,
-            Way::TransactionLeg(funding) => _ = it.transact(&[(debit, credit, self.amount, funding)])?,
+            Way::TransactionLeg(funding) => {
+                _ = it.transact(&[(debit, credit, self.amount, funding)])?
+            }
             Way::PassedOn => {
                 let income = (self.donor, debit, 2 * self.amount, Funding::Balance);
                 it.transact(&[income, (debit, credit, self.amount, Funding::Balance)])?;

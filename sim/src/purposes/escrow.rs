@@ -95,7 +95,13 @@ impl Deal {
         Ok(())
     }
 
-    fn send(&self, it: &mut Sandbox, sender: InstitutionId, end: Purpose, signers: &[u32]) -> Checked<Request> {
+    fn send(
+        &self,
+        it: &mut Sandbox,
+        sender: InstitutionId,
+        end: Purpose,
+        signers: &[u32],
+    ) -> Checked<Request> {
         let parts = if matches!(end, Purpose::Void(_)) { PARTS } else { 1 };
         let payment = it.payment(self.buyer, self.seller, parts * self.part)?;
         let terms = Terms { document: self.document, ..Terms::new(None, end) };

@@ -13,10 +13,10 @@ use tributary_chain::regulator::Measure;
 use tributary_chain::signers::{KeySignature, Signers, SignersChange, SignersOrder};
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_chain::{AccountStatus, Action};
-use tributary_ledger::{AccountView, Hold, Ledger};
 use tributary_ledger::clearing::Viewer;
 use tributary_ledger::compliance::{ComplianceAnswer, ComplianceQuery};
 use tributary_ledger::limits::{GRANT_KEPT_MS, PAYMENT_AMOUNT_MAX, RECALL_MS};
+use tributary_ledger::{AccountView, Hold, Ledger};
 use tributary_routing::route_account;
 use tributary_types::{AccountId, Amount};
 
@@ -132,7 +132,8 @@ fn free_customer(it: &mut Sandbox, customer: &AccountView) -> Checked {
 
 /// All keys of an escrow sign.
 fn void(it: &mut Sandbox, hold: &Hold) -> Checked {
-    let (sender, escrow) = (it.sender_for(hold.merchant), it.home(hold.payer).escrow(hold.payer, hold.id));
+    let (sender, escrow) =
+        (it.sender_for(hold.merchant), it.home(hold.payer).escrow(hold.payer, hold.id));
     if escrow.is_some() {
         it.reset_limits(it.home(hold.payer).chain())?;
     }

@@ -41,7 +41,8 @@ fn ride(it: &mut Sandbox, shard: SlotRange, amount: u128) -> Checked {
 
     let shop = it.merchant(SHOPS, PROBE, 0)?;
     let held = Hold(it.hold(rider, shop, amount, HOLD)?);
-    let more = it.request(transaction(&[(rider, shop, amount, held), (wallet, shop, amount, Balance)]));
+    let more =
+        it.request(transaction(&[(rider, shop, amount, held), (wallet, shop, amount, Balance)]));
     it.send_as(SHOPS, &[more])?;
     it.must_have(&before, "an order of the payee's institution")?;
 
@@ -50,7 +51,8 @@ fn ride(it: &mut Sandbox, shard: SlotRange, amount: u128) -> Checked {
     it.must_have(&[(driver, 2 * amount), (platform, 2 * amount)], &after)?;
 
     for leg in [legs[2], legs[2], (rider, wallet, amount, Balance)] {
-        let (payment, terms) = it.request(TransactionTerms { account: wallet, ..transaction(&[leg]) });
+        let (payment, terms) =
+            it.request(TransactionTerms { account: wallet, ..transaction(&[leg]) });
         let key = Some(CallerKey::new("tip", HOUR_MS));
         it.send_as(BANK, &[(payment, Terms { key, ..terms })])?;
         it.must_have(&[(wallet, rest - amount)], "orders under one key")?;
@@ -59,14 +61,21 @@ fn ride(it: &mut Sandbox, shard: SlotRange, amount: u128) -> Checked {
 }
 
 /// Each leg in turn has a frozen payee, too high an amount, or a payer of another institution or slot.
-fn spoil_each(it: &mut Sandbox, shard: SlotRange, legs: &[Part], balances: &[(AccountId, u128)]) -> Checked {
-    let (frozen, foreign) = (it.merchant(BANK, PROBE, 0)?, it.customer(SHOPS, PROBE, shard, FUNDS)?);
+fn spoil_each(
+    it: &mut Sandbox,
+    shard: SlotRange,
+    legs: &[Part],
+    balances: &[(AccountId, u128)],
+) -> Checked {
+    let (frozen, foreign) =
+        (it.merchant(BANK, PROBE, 0)?, it.customer(SHOPS, PROBE, shard, FUNDS)?);
     it.set_status(frozen, Frozen)?;
     let apart = in_last_slot(it, shard)?;
     for (place, &(payer, payee, amount, funding)) in legs.iter().enumerate() {
         // The hold still covers each of its legs alone.
         let too_much = if funding == Balance { 2 * FUNDS } else { amount + 1 };
-        let mut faults = vec![(payer, frozen, amount), (payer, payee, too_much), (foreign, payee, amount)];
+        let mut faults =
+            vec![(payer, frozen, amount), (payer, payee, too_much), (foreign, payee, amount)];
         faults.extend((shard.first != shard.last).then_some((apart, payee, amount)));
         for (payer, payee, amount) in faults {
             let mut spoiled = legs.to_vec();
@@ -89,26 +98,31 @@ pub fn reversed_once(it: &mut Sandbox, amount: u128) -> Result<(), String> {
     it.reset_limits(it.hf().chain())?;
     let mut open = || it.customer(BANK, PROBE, near, FUNDS);
     let (ann, bob) = (open()?, open()?);
-    let (stranger, shop, supplier) = (in_last_slot(it, near)?, it.rich_merchant()?, it.rich_merchant()?);
+    let (stranger, shop, supplier) =
+        (in_last_slot(it, near)?, it.rich_merchant()?, it.rich_merchant()?);
     // With a float, a payout is decided in its own block.
     it.must_pay(stranger, shop, FLOAT)?;
-    let take_back = |it: &mut Sandbox, payer: AccountId, payee: AccountId, home: AccountId| -> Checked {
-        let (original, paid) = (Original::between(it, payer, payee)?, it.wealth(payee));
-        let code = it.race(&original.reversal(home, &original.anchors[0], 1), 1)?;
-        it.must_have(&[(payee, paid - 1)], &format!("{code:?} for a reversal to {payer}"))?;
-        for part in [amount - 1, 1] {
-            original.give_back(it, &[ann, stranger, shop], part)?;
-        }
-        it.must_have(&[(payee, paid - amount)], &format!("refunds and reversals to {payer}"))
-    };
+    let take_back =
+        |it: &mut Sandbox, payer: AccountId, payee: AccountId, home: AccountId| -> Checked {
+            let (original, paid) = (Original::between(it, payer, payee)?, it.wealth(payee));
+            let code = it.race(&original.reversal(home, &original.anchors[0], 1), 1)?;
+            it.must_have(&[(payee, paid - 1)], &format!("{code:?} for a reversal to {payer}"))?;
+            for part in [amount - 1, 1] {
+                original.give_back(it, &[ann, stranger, shop], part)?;
+            }
+            it.must_have(&[(payee, paid - amount)], &format!("refunds and reversals to {payer}"))
+        };
     let top_ups = [(it.issuer(BANK, ann)?, ann), (it.issuer(BANK, shop)?, shop)];
-    for (payer, payee) in [(shop, ann), (ann, shop), (ann, bob), (supplier, shop)].into_iter().chain(top_ups) {
+    for (payer, payee) in
+        [(shop, ann), (ann, shop), (ann, bob), (supplier, shop)].into_iter().chain(top_ups)
+    {
         it.must_pay(payer, payee, amount)?;
         take_back(it, payer, payee, if payer.is_user() { payer } else { payee })?;
     }
     // A leg between merchants has no slot of its own, and a stranger's order is in its block.
     let own = transaction(&[(ann, shop, amount, Balance), (shop, supplier, amount, Balance)]);
-    let orders = [own, transaction(&[(stranger, shop, amount, Balance)])].map(|terms| it.request(terms));
+    let orders =
+        [own, transaction(&[(stranger, shop, amount, Balance)])].map(|terms| it.request(terms));
     it.send_as(BANK, &orders)?;
     take_back(it, shop, supplier, ann)
 }
@@ -129,14 +143,18 @@ pub fn credit(it: &mut Sandbox, amount: u128) -> Result<(), String> {
 
 fn borrow(it: &mut Sandbox, [lender, borrower, payee]: [AccountId; 3], amount: u128) -> Checked {
     let (limit, on_credit) = (LOANS * amount, transaction(&[(borrower, payee, amount, Credit)]));
-    it.change_credit(borrower, CreditChange::Set(CreditTerms { lender, limit: Amount::new(limit) }))?;
+    it.change_credit(
+        borrower,
+        CreditChange::Set(CreditTerms { lender, limit: Amount::new(limit) }),
+    )?;
     let untouched = [(lender, FUNDS), (borrower, 0), (payee, 0)];
     for as_leg in [false, true] {
         if payee.is_user() {
             // Nobody repeats this order, so its loan lies unused in the proxy.
             let abandoned = it.request(on_credit.clone());
             it.send_as(BANK, &[abandoned])?;
-            it.wait_for(|it| Ok((it.wealth(borrower) > 0).then_some(())))?.ok_or("no loan arrives")?;
+            it.wait_for(|it| Ok((it.wealth(borrower) > 0).then_some(())))?
+                .ok_or("no loan arrives")?;
         }
         match as_leg {
             true => it.transact(&[(borrower, payee, amount, Balance)])?,
@@ -157,7 +175,8 @@ fn borrow(it: &mut Sandbox, [lender, borrower, payee]: [AccountId; 3], amount: u
     }
     it.must_have(&[(lender, FUNDS - limit), (borrower, 0), (payee, limit)], "a race for credit")?;
 
-    let (issuer, repaid) = (it.issuer(BANK, borrower)?, [(lender, FUNDS - limit + amount), (borrower, 0)]);
+    let (issuer, repaid) =
+        (it.issuer(BANK, borrower)?, [(lender, FUNDS - limit + amount), (borrower, 0)]);
     let both = [it.payment(issuer, borrower, amount)?, it.payment(borrower, issuer, amount)?];
     it.send_as(BANK, &both.map(|payment| (payment, Terms::default())))?;
     it.must_have(&repaid, "a debtor's income and withdrawal in one block")?;

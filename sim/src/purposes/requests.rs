@@ -24,10 +24,18 @@ pub(super) type Part = (AccountId, AccountId, u128, Funding);
 /// Its account is the first customer, or else the first payer.
 pub(super) fn transaction(parts: &[Part]) -> TransactionTerms {
     let customer = parts.iter().flat_map(|it| [it.0, it.1]).find(|it| it.is_user());
-    let legs = parts.iter().map(|&(payer, payee, amount, funding)| {
-        TransactionLeg { label: name("leg"), payer, payee, amount: Amount::new(amount), funding }
+    let legs = parts.iter().map(|&(payer, payee, amount, funding)| TransactionLeg {
+        label: name("leg"),
+        payer,
+        payee,
+        amount: Amount::new(amount),
+        funding,
     });
-    TransactionTerms { account: customer.unwrap_or(parts[0].0), legs: legs.collect(), reversal: None }
+    TransactionTerms {
+        account: customer.unwrap_or(parts[0].0),
+        legs: legs.collect(),
+        reversal: None,
+    }
 }
 
 /// A payment of the last submitted block.
@@ -42,14 +50,20 @@ impl Original {
     pub(super) fn between(it: &Sandbox, payer: AccountId, payee: AccountId) -> Checked<Self> {
         let anchors = it.proofs();
         let found = anchors.iter().find_map(|proof| {
-            let payment = proof.record.parse().ok().filter(|_| proof.receipt.code.is_committed())?;
+            let payment =
+                proof.record.parse().ok().filter(|_| proof.receipt.code.is_committed())?;
             ((payment.debit, payment.credit) == (payer, payee)).then(|| (payment, proof.clone()))
         });
         let (payment, proof) = found.ok_or_else(|| format!("{payer} has not paid {payee}"))?;
         Ok(Self { payment, proof, anchors })
     }
 
-    pub(super) fn reversal(&self, account: AccountId, anchor: &ProvedPayment, amount: u128) -> TransactionTerms {
+    pub(super) fn reversal(
+        &self,
+        account: AccountId,
+        anchor: &ProvedPayment,
+        amount: u128,
+    ) -> TransactionTerms {
         let ProvedPayment { record, receipt, path, .. } = self.proof.clone();
         let originals = vec![ReversedLeg { record, receipt, path, refunded_before: None }];
         let reversal = Some(Box::new(Reversal { anchor: anchor.clone(), originals }));
@@ -58,7 +72,12 @@ impl Original {
     }
 
     /// Tries a refund, and a reversal under each of these accounts with each anchor.
-    pub(super) fn give_back(&self, it: &mut Sandbox, accounts: &[AccountId], amount: u128) -> Checked {
+    pub(super) fn give_back(
+        &self,
+        it: &mut Sandbox,
+        accounts: &[AccountId],
+        amount: u128,
+    ) -> Checked {
         let refund = it.payment(self.payment.credit, self.payment.debit, amount)?;
         let terms = RefundTerms { refunded_before: None, original: self.proof.clone() };
         it.send(&refund, Purpose::Refund(Box::new(terms)))?;
@@ -100,7 +119,12 @@ impl Sandbox {
     }
 
     /// Adds a new idempotency key, and the signatures of the owner keys with these numbers.
-    pub(super) fn approved(&mut self, sender: InstitutionId, (payment, mut terms): Request, signers: &[u32]) -> Request {
+    pub(super) fn approved(
+        &mut self,
+        sender: InstitutionId,
+        (payment, mut terms): Request,
+        signers: &[u32],
+    ) -> Request {
         terms.key = Some(CallerKey::new(&format!("probe {}", self.next_serial()), HOUR_MS));
         let (record, expires) = (PaymentRecord::from(&payment), self.now.plus_ms(HOUR_MS / 2));
         let message = approval_message(self.hf().cluster(), sender, &record, &terms, expires);

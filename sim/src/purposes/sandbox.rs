@@ -10,7 +10,9 @@ use tributary_chain::{Batch, Body, Certificate, ClockReport, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::shape::ChainStatus;
 use tributary_ledger::{BlockOutcomes, BlockResult, Genesis, InlineVerifier, Ledger};
-use tributary_types::{Amount, ChainId, Domain, Encode as _, OutcomeCode, PaymentId, PublicKey, TimeMs};
+use tributary_types::{
+    Amount, ChainId, Domain, Encode as _, OutcomeCode, PaymentId, PublicKey, TimeMs,
+};
 
 use super::Checked;
 use crate::cluster::{institution_key, validator_key};
@@ -54,8 +56,17 @@ impl Sandbox {
         // From then on, no former owner of a slot can know a new id.
         let now = newest.plus_ms(genesis.parameters.id_window_ahead_ms + REST_MS);
         let (blocks, governing_keys, late, submitted) = Default::default();
-        let mut it =
-            Self { genesis, ledgers, active, now, blocks, governing_keys, late, submitted, serial: 0 };
+        let mut it = Self {
+            genesis,
+            ledgers,
+            active,
+            now,
+            blocks,
+            governing_keys,
+            late,
+            submitted,
+            serial: 0,
+        };
         it.follow_clock();
         it
     }
@@ -205,8 +216,7 @@ impl Sandbox {
         let ledger = &self.ledgers[&from];
         let outgoing = ledger.outgoing(to, target.received, DELIVERY_BYTES_MAX);
         let outgoing = outgoing.ok_or("messages were dropped before they arrived")?;
-        let delivery =
-            outgoing.certified(ledger.header().clone(), self.certify(ledger.header()));
+        let delivery = outgoing.certified(ledger.header().clone(), self.certify(ledger.header()));
         let mut result = self.block(to, Body { deliveries: vec![delivery], ..Body::default() });
         let taken = result.deliveries.remove(0);
         taken.map(drop).map_err(|error| format!("chain {to} refuses chain {from}: {error}"))

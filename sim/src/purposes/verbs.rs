@@ -279,7 +279,11 @@ impl Sandbox {
 
     /// Sends one batch to the chain of the first request, and returns that one's final outcome. Only
     /// owners with the first owner key can sign.
-    pub(super) fn send_as(&mut self, sender: InstitutionId, requests: &[Request]) -> Checked<OutcomeCode> {
+    pub(super) fn send_as(
+        &mut self,
+        sender: InstitutionId,
+        requests: &[Request],
+    ) -> Checked<OutcomeCode> {
         let (first, terms) = &requests[0];
         let named = terms.purpose.transaction().map(|it| it.account);
         let ledger = self.home(named.unwrap_or_else(|| routing_account(first.debit, first.credit)));
@@ -297,7 +301,13 @@ impl Sandbox {
         self.submit(batch, first.id)
     }
 
-    pub(super) fn hold(&mut self, payer: AccountId, merchant: AccountId, amount: u128, purpose: Purpose) -> Checked<PaymentId> {
+    pub(super) fn hold(
+        &mut self,
+        payer: AccountId,
+        merchant: AccountId,
+        amount: u128,
+        purpose: Purpose,
+    ) -> Checked<PaymentId> {
         let hold = self.payment(payer, merchant, amount)?;
         match self.send(&hold, purpose)? {
             Held => Ok(hold.id),

@@ -229,7 +229,8 @@ impl Workload {
         let (sponsored, owner) = match &terms.purpose {
             Purpose::Transaction(it) => {
                 chain = route_account(it.account, &context.cluster.genesis.routes);
-                let mut unheld = it.legs.iter().filter(|leg| !matches!(leg.funding, Funding::Hold(_)));
+                let mut unheld =
+                    it.legs.iter().filter(|leg| !matches!(leg.funding, Funding::Hold(_)));
                 (it.sender(), unheld.find_map(|leg| self.directory.owner(leg.payer)))
             }
             Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {

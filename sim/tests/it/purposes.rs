@@ -9,7 +9,9 @@ use tributary_chain::set_rules::SetRules;
 use tributary_chain::trust::CaCertificate;
 use tributary_ledger::{Genesis, InlineVerifier, Ledger};
 use tributary_sim::cluster::{BANK, Cluster, SHOPS, THIRD, governing_key, institution_key};
-use tributary_sim::purposes::{Checker, Sandbox, backups, barriers, escrow, exits, orders, refusals};
+use tributary_sim::purposes::{
+    Checker, Sandbox, backups, barriers, escrow, exits, orders, refusals,
+};
 use tributary_sim::scenario::{Overrides, Scenario};
 use tributary_types::ChainId;
 

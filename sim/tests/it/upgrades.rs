@@ -55,7 +55,22 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
 
 #[test]
 fn version_9_has_racing_cancellations_transactions_credit_and_escrows() {
-    let lines = ["cancel: stored", "cancel: too late", "cancel: stops a copy", "transaction: beside a customer", "transaction: between merchants", "transaction: leg on a hold", "transaction: refused", "transaction: reversal", "credit: loan for a leg", "credit: repaid", "credit: written off", "escrow: approval missing", "escrow: captured", "escrow: voided"];
+    let lines = [
+        "cancel: stored",
+        "cancel: too late",
+        "cancel: stops a copy",
+        "transaction: beside a customer",
+        "transaction: between merchants",
+        "transaction: leg on a hold",
+        "transaction: refused",
+        "transaction: reversal",
+        "credit: loan for a leg",
+        "credit: repaid",
+        "credit: written off",
+        "escrow: approval missing",
+        "escrow: captured",
+        "escrow: voided",
+    ];
     reach(&lines, 1..40, |_| Overrides { last_rules: Some(9), ..Overrides::default() });
 }
 

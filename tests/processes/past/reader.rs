@@ -158,9 +158,9 @@ impl Router {
             Query::Settlement => AnswerValue::Settlement(ledger.settlement_status()),
             Query::Channels => AnswerValue::Channels(ledger.channel_status()),
             Query::Merchant(account) => AnswerValue::Merchant(ledger.merchant(&account)),
-            Query::CreditLines(accounts) => {
-                AnswerValue::CreditLines(accounts.iter().map(|it| ledger.credit_line(*it)).collect())
-            }
+            Query::CreditLines(accounts) => AnswerValue::CreditLines(
+                accounts.iter().map(|it| ledger.credit_line(*it)).collect(),
+            ),
             Query::History { account, before, limit } => AnswerValue::History(
                 of(account)
                     .page(TimeMs::new(0), before.map(HistoryEnd::Entry), limit)

@@ -405,6 +405,8 @@ impl Report {
     /// The numbers of a refusal, in minor units and milliseconds.
     fn detail(&self) -> Option<String> {
         Some(match self.outcome?.receipt.detail() {
+            // The chain gives zero also for a balance that it keeps private.
+            Detail::Available(it) if self.is_transaction && it.is_zero() => return None,
             Detail::Available(available) if self.is_transaction => format!("available {available}"),
             Detail::Available(available) => {
                 format!("available {available}, needed {}", self.submitted.as_ref()?.0.minor())

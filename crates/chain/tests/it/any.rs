@@ -14,8 +14,8 @@ use tributary_chain::quote::{Quote, QuoteSide, SignedQuote};
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::signers::{JointSignature, KeySignature};
 use tributary_chain::terms::{
-    CallerKey, Escrow, EscrowHold, ExchangeRefund, ExchangeTerms, Leg, PaymentTerms, ProvedExchange, ProvedPayment,
-    Purpose, QUOTES_MAX, RefundTerms, Terms,
+    CallerKey, Escrow, EscrowHold, ExchangeRefund, ExchangeTerms, Leg, PaymentTerms,
+    ProvedExchange, ProvedPayment, Purpose, QUOTES_MAX, RefundTerms, Terms,
 };
 use tributary_chain::{
     AccountStatus, Action, Batch, Body, Certificate, ClockReport, Counters, Delivery, Header,
@@ -166,7 +166,8 @@ fn purpose_of_version_9() -> BoxedStrategy<Purpose> {
         },
     );
     let samples = vec![crate::transaction::ride(), crate::transaction::reversal()];
-    let transaction = prop::sample::select(samples).prop_map(|it| Purpose::Transaction(Box::new(it)));
+    let transaction =
+        prop::sample::select(samples).prop_map(|it| Purpose::Transaction(Box::new(it)));
     prop_oneof![escrow, transaction].boxed()
 }
 

@@ -100,7 +100,9 @@ impl<'a> Admin<'a> {
 pub(super) fn not_submitted(error: AskError) -> ItemError {
     match error {
         AskError::Refused(reason) | AskError::Denied(reason) => ItemError::Refused(reason),
-        error => ItemError::Unanswered { attempts: 1, last: error.to_string(), may_have_executed: false },
+        error => {
+            ItemError::Unanswered { attempts: 1, last: error.to_string(), may_have_executed: false }
+        }
     }
 }
 

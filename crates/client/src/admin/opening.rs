@@ -58,7 +58,11 @@ impl Admin<'_> {
     ///
     /// # Errors
     /// [`OperationError`], with `registry_conflict` if the name or a placement rule demands another slot.
-    pub async fn open_beside(self, user: NewUser, other: AccountId) -> Result<AccountId, OperationError> {
+    pub async fn open_beside(
+        self,
+        user: NewUser,
+        other: AccountId,
+    ) -> Result<AccountId, OperationError> {
         let NewUser { name, asset, owner, purpose } = user;
         let Some(slot) = other.slot().filter(|_| other.is_user() && purpose.is_none()) else {
             let reason = "an account is opened beside a customer, and without a purpose".to_owned();
@@ -68,7 +72,9 @@ impl Admin<'_> {
         // The first step binds the name for good, so the second one must be possible too.
         for chain in [self.client.chain_of(open.account), self.client.chain_of(other)] {
             if !self.client.has_version_9(chain).await.map_err(not_submitted)? {
-                let reason = format!("chain {chain} needs version 9 of the rules: run `tributary rules upgrade` first");
+                let reason = format!(
+                    "chain {chain} needs version 9 of the rules: run `tributary rules upgrade` first"
+                );
                 return Err(ItemError::Refused(reason).into());
             }
         }
@@ -81,12 +87,16 @@ impl Admin<'_> {
                 Err(OperationError::Refused { code, reason: reason.to_owned() })
             }
             Err(error) => Err(error.explained(|it| {
-                (it == code).then(|| "a placement rule wants the account in another slot".to_owned())
+                (it == code)
+                    .then(|| "a placement rule wants the account in another slot".to_owned())
             })),
         }
     }
 
-    async fn finish_openings(self, mut steps: Vec<Operation>) -> Vec<Result<AccountId, OperationError>> {
+    async fn finish_openings(
+        self,
+        mut steps: Vec<Operation>,
+    ) -> Vec<Result<AccountId, OperationError>> {
         let results = self.operate_and_place(&mut steps).await;
         let opened = steps.iter().zip(results).map(|(last, result)| {
             let receipt = committed(last.id, result)?.receipt;

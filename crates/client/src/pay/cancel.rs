@@ -14,7 +14,9 @@ use tributary_decisions::sdk::undecided::{ItemError, ItemFailure, ResultWithCaus
 use tributary_ledger::limits::GRANT_KEPT_MS;
 use tributary_types::{Amount, OutcomeCode, Signature, TimeMs, millis};
 
-use crate::{Client, Done, NotFinal, OnNoHeadroom, Outcome, PayError, Payment, Request, Submittable};
+use crate::{
+    Client, Done, NotFinal, OnNoHeadroom, Outcome, PayError, Payment, Request, Submittable,
+};
 
 /// The least time for a retry or the cancellation, even if the deadline is nearer.
 const STEP_TIME_MIN: Duration = Duration::from_secs(1);
@@ -77,7 +79,8 @@ impl Client {
         });
         let mut result = tried.await;
         if is_short {
-            let (client, cause) = (self.with_time_left(began), Some(OutcomeCode::InsufficientFunds));
+            let (client, cause) =
+                (self.with_time_left(began), Some(OutcomeCode::InsufficientFunds));
             client.cancel_temporary(from_ref(request), from_mut(&mut result), cause).await;
         }
         result
@@ -120,7 +123,12 @@ impl Client {
     }
 
     /// The cancellations record `known_cause`, or else the temporary refusal.
-    async fn cancel_temporary(&self, requests: &[impl Submittable], results: &mut [ResultWithCause], known_cause: Option<OutcomeCode>) {
+    async fn cancel_temporary(
+        &self,
+        requests: &[impl Submittable],
+        results: &mut [ResultWithCause],
+        known_cause: Option<OutcomeCode>,
+    ) {
         let (mut open, mut cancellations) = (Vec::new(), Vec::new());
         for (request, result) in requests.iter().zip(results) {
             if let Some(cause) = cause_to_cancel(result) {

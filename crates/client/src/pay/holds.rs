@@ -6,7 +6,9 @@ use tributary_chain::set_rules::TermLimits;
 use tributary_chain::terms::Escrow;
 use tributary_ledger::AccountHolds;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, ChainId, Detail, OutcomeCode, PaymentId, Position, TimeMs};
+use tributary_types::{
+    AccountId, Amount, ChainId, Detail, OutcomeCode, PaymentId, Position, TimeMs,
+};
 use tributary_wire::query::{AnswerValue, ESCROWS_PER_READ_MAX, Query};
 use tributary_wire::router::Outcome;
 
@@ -81,9 +83,15 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::escrows`].
-    pub async fn escrow(&self, payer: AccountId, hold: PaymentId) -> Result<Option<Escrow>, AskError> {
+    pub async fn escrow(
+        &self,
+        payer: AccountId,
+        hold: PaymentId,
+    ) -> Result<Option<Escrow>, AskError> {
         match self.look_up(hold, Some(payer), OutcomeCode::Held).await {
-            Ok((chain, _, _, position)) => Ok(self.escrows(chain, &[position]).await?.pop().flatten()),
+            Ok((chain, _, _, position)) => {
+                Ok(self.escrows(chain, &[position]).await?.pop().flatten())
+            }
             Err(LookupError::Unknown(_) | LookupError::NotHeld(..)) => Ok(None),
             Err(LookupError::Ask(error)) => Err(error),
             Err(error) => Err(AskError::Refused(error.to_string())),
@@ -94,7 +102,11 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer, or if it can have escrows and the router is too old to tell.
-    pub async fn escrows(&self, chain: ChainId, positions: &[Position]) -> Result<Vec<Option<Escrow>>, AskError> {
+    pub async fn escrows(
+        &self,
+        chain: ChainId,
+        positions: &[Position],
+    ) -> Result<Vec<Option<Escrow>>, AskError> {
         let mut all = Vec::with_capacity(positions.len());
         for page in positions.chunks(ESCROWS_PER_READ_MAX) {
             let query = Query::Escrows(page.to_vec());

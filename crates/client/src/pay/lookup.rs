@@ -106,7 +106,10 @@ impl Client {
                 if outcome.is_withheld {
                     otherwise = withheld(id).into();
                 }
-                let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt, it.position)));
+                let found = outcome
+                    .answer
+                    .found
+                    .and_then(|it| Some((it.payment?, it.receipt, it.position)));
                 match found.filter(|(it, ..)| is_payment_of(it, customer)) {
                     Some((payment, receipt, position)) if receipt.code == wanted => {
                         matches.push((chain, payment, receipt, position))

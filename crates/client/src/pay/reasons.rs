@@ -104,7 +104,9 @@ impl Client {
                     ids => format!("one of the paying merchants ({ids}) lacks money or credit"),
                 }
             }
-            (_, code) if code.reason().starts_with("the paye") => code.reason().replacen("the", "a", 1),
+            (_, code) if code.reason().starts_with("the paye") => {
+                code.reason().replacen("the", "a", 1)
+            }
             _ => std::mem::take(reason),
         };
         *reason = format!("{cause}; no leg has moved");

@@ -223,7 +223,12 @@ impl Client {
     }
 
     /// `account` is the one under which the chain keeps the sum.
-    pub(super) async fn sum_if_kept(&self, account: AccountId, payment: &Payment, paid: TimeMs) -> Result<Option<Amount>, AskError> {
+    pub(super) async fn sum_if_kept(
+        &self,
+        account: AccountId,
+        payment: &Payment,
+        paid: TimeMs,
+    ) -> Result<Option<Amount>, AskError> {
         let paid = refund_time(payment, paid);
         let sum = self.refunded(account, payment.id).await?;
         if !sum.is_zero() {

@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use tributary_chain::signers::{JointSignature, joint_message};
 use tributary_chain::terms::{
-    CallerKey, Escrow, EscrowHold, Leg, Purpose, Terms, TransactionError, TransactionLeg, TransactionTerms, approval_message, end_to_end, owner_message,
+    CallerKey, Escrow, EscrowHold, Leg, Purpose, Terms, TransactionError, TransactionLeg,
+    TransactionTerms, approval_message, end_to_end, owner_message,
 };
 use tributary_ledger::{Balance, KeptKey};
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, AssetId, Hash, InstitutionId, PaymentId, PaymentRecord, Reference, Signature, SigningKey,
-    TimeMs, millis,
+    AccountId, Amount, AssetId, Hash, InstitutionId, PaymentId, PaymentRecord, Reference,
+    Signature, SigningKey, TimeMs, millis,
 };
 
 use crate::{DocumentFingerprint, Key, PaymentDraft, new_payment_id};
@@ -87,13 +88,21 @@ impl Request {
     ///
     /// # Errors
     /// [`TransactionError`], which says what to send instead.
-    pub fn transaction(account: AccountId, asset: AssetId, legs: Vec<TransactionLeg>) -> Result<Self, TransactionError> {
+    pub fn transaction(
+        account: AccountId,
+        asset: AssetId,
+        legs: Vec<TransactionLeg>,
+    ) -> Result<Self, TransactionError> {
         Self::of_transaction(TransactionTerms { account, legs, reversal: None }, asset)
     }
 
-    pub(super) fn of_transaction(terms: TransactionTerms, asset: AssetId) -> Result<Self, TransactionError> {
+    pub(super) fn of_transaction(
+        terms: TransactionTerms,
+        asset: AssetId,
+    ) -> Result<Self, TransactionError> {
         terms.check()?;
-        let payment = terms.payments(new_payment_id(), asset, Reference::default())[terms.submitted()];
+        let payment =
+            terms.payments(new_payment_id(), asset, Reference::default())[terms.submitted()];
         Ok(Self::new(payment, Purpose::Transaction(Box::new(terms))))
     }
 

@@ -46,7 +46,7 @@ impl Client {
         Box::pin(async move {
             self.following(|client| async move {
                 let (payment, routing) = (request.payment(), request.routing_account());
- let (payer, payee) = request.key_parties();
+                let (payer, payee) = request.key_parties();
 
                 // The id comes first: the key is then read no earlier than the time that ends the id.
                 let answer = client.closest_outcome(routing, payment).await?;
@@ -67,8 +67,9 @@ impl Client {
                 if let Some(key) = request.terms().key
                     && let Some(kept) = client.kept_key(Key(key), payer, payee).await?
                 {
-                    let first =
-                        client.closest_outcome(routing, &Payment { id: kept.id, ..*payment }).await?;
+                    let first = client
+                        .closest_outcome(routing, &Payment { id: kept.id, ..*payment })
+                        .await?;
                     candidates.insert(0, (kept.id, first.chain, first.found));
                 }
                 // The own id counts too: another payment may have taken the key after it expired.
@@ -100,7 +101,11 @@ impl Client {
     }
 
     /// Asks every chain that may have executed the payment. The time is the earliest of them.
-    async fn closest_outcome(&self, routing: AccountId, payment: &Payment) -> Result<ChainAnswer, AskError> {
+    async fn closest_outcome(
+        &self,
+        routing: AccountId,
+        payment: &Payment,
+    ) -> Result<ChainAnswer, AskError> {
         let mut answers = Vec::new();
         for chain in self.chains_of(routing) {
             answers.push(self.read_outcome(chain, Query::Outcome(payment.id)).await?.answer);

@@ -13,8 +13,9 @@ use tributary_ledger::reversible;
 use super::refunds::NO_PROOF;
 use super::transactions::{READS_AT_ONCE, anchor_of};
 use crate::{
-    AccountId, AccountName, Amount, AskError, BookedLeg, BookedTransaction, ChainId, Client, Funding, Key, LegRole, LookupError,
-    Payment, PaymentId, Request, TransactionError, TransactionLeg, TransactionTerms,
+    AccountId, AccountName, Amount, AskError, BookedLeg, BookedTransaction, ChainId, Client,
+    Funding, Key, LegRole, LookupError, Payment, PaymentId, Request, TransactionError,
+    TransactionLeg, TransactionTerms,
 };
 
 /// Names legs of a transaction.
@@ -74,10 +75,17 @@ impl Client {
     ///
     /// # Errors
     /// [`ReversalError`].
-    pub async fn reversal(&self, of: PaymentId, payer: Option<AccountId>, wanted: &NewReversal) -> Result<Request, ReversalError> {
+    pub async fn reversal(
+        &self,
+        of: PaymentId,
+        payer: Option<AccountId>,
+        wanted: &NewReversal,
+    ) -> Result<Request, ReversalError> {
         let (chain, booked) = self.find_transaction(of, payer).await?;
         let (Some(account), Some(anchor)) = (booked.account, anchor_of(&booked)) else {
-            return invalid("this certificate may not read the transaction's submitted leg: send a refund or a new payment");
+            return invalid(
+                "this certificate may not read the transaction's submitted leg: send a refund or a new payment",
+            );
         };
         let mut chosen = choose(&booked, of, &wanted.legs)?;
         if chosen.iter().any(|it| it.amount.is_none()) {
@@ -86,14 +94,19 @@ impl Client {
             let first_use = self.legs_of_first_use(account, wanted).await?;
             chosen = with_rests(chosen, &sums, &first_use);
         }
-        let mut reversal = Reversal { anchor: self.prove_reversible(chain, anchor).await?, originals: Vec::new() };
+        let mut reversal =
+            Reversal { anchor: self.prove_reversible(chain, anchor).await?, originals: Vec::new() };
         let funding = if wanted.on_credit { Funding::Credit } else { Funding::Balance };
         let mut legs = Vec::new();
         for part in chosen.chunks(READS_AT_ONCE) {
-            let reads = try_join_all(part.iter().map(|it| self.prove_reversible(chain, it.original)));
-            for (ProvedPayment { record, receipt, path, .. }, it) in reads.await?.into_iter().zip(part) {
+            let reads =
+                try_join_all(part.iter().map(|it| self.prove_reversible(chain, it.original)));
+            for (ProvedPayment { record, receipt, path, .. }, it) in
+                reads.await?.into_iter().zip(part)
+            {
                 let Chosen { original, label, refunded_before, .. } = *it;
-                let (payer, payee, amount) = (original.credit, original.debit, it.amount.unwrap_or(original.amount));
+                let (payer, payee, amount) =
+                    (original.credit, original.debit, it.amount.unwrap_or(original.amount));
                 legs.push(TransactionLeg { label, payer, payee, amount, funding });
                 reversal.originals.push(ReversedLeg { record, receipt, path, refunded_before });
             }
@@ -102,7 +115,9 @@ impl Client {
         let request = match Request::of_transaction(terms, anchor.asset) {
             Ok(request) => request.with_reference(anchor.reference),
             Err(TransactionError::TwoShards(_)) => {
-                return invalid("its customers are in two slots: return this transfer with a refund");
+                return invalid(
+                    "its customers are in two slots: return this transfer with a refund",
+                );
             }
             Err(error) => return invalid(error.to_string()),
         };
@@ -111,7 +126,11 @@ impl Client {
     }
 
     /// What was booked under the key, or else under the id.
-    async fn legs_of_first_use(&self, account: AccountId, wanted: &NewReversal) -> Result<Vec<BookedLeg>, AskError> {
+    async fn legs_of_first_use(
+        &self,
+        account: AccountId,
+        wanted: &NewReversal,
+    ) -> Result<Vec<BookedLeg>, AskError> {
         let kept = match wanted.key {
             Some(key) => self.kept_key(key, account, account).await?,
             None => None,
@@ -120,11 +139,17 @@ impl Client {
         Ok(self.transaction_of(account, id, None).await?.map(|it| it.legs).unwrap_or_default())
     }
 
-    async fn prove_reversible(&self, chain: ChainId, leg: Payment) -> Result<ProvedPayment, ReversalError> {
+    async fn prove_reversible(
+        &self,
+        chain: ChainId,
+        leg: Payment,
+    ) -> Result<ProvedPayment, ReversalError> {
         let proved = self.proved_payment(chain, leg.id).await?.ok_or(NO_PROOF)?;
         match reversible(&proved.record, &proved.receipt) {
             Some(_) => Ok(proved),
-            None => invalid("refunds, reversals, loans, repayments and withdrawals cannot be reversed: send a new payment"),
+            None => invalid(
+                "refunds, reversals, loans, repayments and withdrawals cannot be reversed: send a new payment",
+            ),
         }
     }
 }
@@ -134,16 +159,25 @@ fn invalid<T>(reason: impl Into<String>) -> Result<T, ReversalError> {
 }
 
 /// The legs to reverse, last first. `named` is the id by which the caller found the transaction.
-fn choose(of: &BookedTransaction, named: PaymentId, wanted: &[(LegChoice, Option<Amount>)]) -> Result<Vec<Chosen>, ReversalError> {
+fn choose(
+    of: &BookedTransaction,
+    named: PaymentId,
+    wanted: &[(LegChoice, Option<Amount>)],
+) -> Result<Vec<Chosen>, ReversalError> {
     let requested = of.legs.iter().enumerate().filter_map(|(number, leg)| {
         let LegRole::Requested { label, .. } = leg.role else { return None };
         Some(Chosen { number, original: leg.payment, label, amount: None, refunded_before: None })
     });
     match wanted {
         [] if named != of.id => {
-            return invalid(format!("{named} is one leg of {}: choose the legs, or reverse that id", of.id));
+            return invalid(format!(
+                "{named} is one leg of {}: choose the legs, or reverse that id",
+                of.id
+            ));
         }
-        [] if !of.is_complete => return invalid("this certificate may not read all legs: choose the legs"),
+        [] if !of.is_complete => {
+            return invalid("this certificate may not read all legs: choose the legs");
+        }
         [] => return Ok(requested.rev().collect()),
         _ => {}
     }
@@ -151,14 +185,18 @@ fn choose(of: &BookedTransaction, named: PaymentId, wanted: &[(LegChoice, Option
     for &(choice, amount) in wanted {
         let all = requested.clone();
         let (name, legs): (_, Vec<_>) = match choice {
-            LegChoice::Label(label) => (label.to_string(), all.filter(|it| it.label == label).collect()),
+            LegChoice::Label(label) => {
+                (label.to_string(), all.filter(|it| it.label == label).collect())
+            }
             LegChoice::Id(id) => (id.to_string(), all.filter(|it| it.original.id == id).collect()),
         };
         if legs.is_empty() {
             return invalid(format!("{} has no leg {name}: read it for its labels and ids", of.id));
         }
         if legs.len() > 1 && amount.is_some() {
-            return invalid(format!("several legs have the label {name}: give the amount with a leg's id"));
+            return invalid(format!(
+                "several legs have the label {name}: give the amount with a leg's id"
+            ));
         }
         for leg in legs {
             if chosen.insert(leg.number, Chosen { amount, ..leg }).is_some() {
@@ -171,13 +209,19 @@ fn choose(of: &BookedTransaction, named: PaymentId, wanted: &[(LegChoice, Option
 
 /// Gives each leg without an amount what `first_use` has reversed of it, or else its rest. `sums` has an entry
 /// for each booked leg.
-fn with_rests(chosen: Vec<Chosen>, sums: &[Option<Amount>], first_use: &[BookedLeg]) -> Vec<Chosen> {
+fn with_rests(
+    chosen: Vec<Chosen>,
+    sums: &[Option<Amount>],
+    first_use: &[BookedLeg],
+) -> Vec<Chosen> {
     let open = chosen.iter().filter_map(|&leg| {
         if leg.amount.is_some() {
             return Some(leg);
         }
         let Payment { id, amount: whole, .. } = leg.original;
-        let first = first_use.iter().find(|it| matches!(it.role, LegRole::Requested { reverses, .. } if reverses == Some(id)));
+        let first = first_use.iter().find(
+            |it| matches!(it.role, LegRole::Requested { reverses, .. } if reverses == Some(id)),
+        );
         let rest = whole.checked_sub(sums[leg.number].unwrap_or_default());
         let amount = first.map(|it| it.payment.amount).or(rest).filter(|it| !it.is_zero())?;
         Some(Chosen { amount: Some(amount), refunded_before: whole.checked_sub(amount), ..leg })
@@ -198,8 +242,10 @@ mod tests {
 
     fn leg(label: &str, amount: u128, reverses: Option<PaymentId>) -> BookedLeg {
         let (label, slot) = (name(label), Slot::new(1).expect("a slot"));
-        let [ann, dan] = [AccountClass::User, AccountClass::Hf].map(|class| AccountId::named(class, InstitutionId::new(1), &label, slot));
-        let payment = *PaymentDraft::between(ann, dan, Amount::new(amount), AssetId::new(1)).payment();
+        let [ann, dan] = [AccountClass::User, AccountClass::Hf]
+            .map(|class| AccountId::named(class, InstitutionId::new(1), &label, slot));
+        let payment =
+            *PaymentDraft::between(ann, dan, Amount::new(amount), AssetId::new(1)).payment();
         let role = LegRole::Requested { label, funding: Funding::Balance, reverses };
         BookedLeg { position: Position::NONE, payment, role }
     }
@@ -223,7 +269,8 @@ mod tests {
             (0, vec![(tip, Some(Amount::new(1)))], "several legs"),
             (0, vec![(tip, None), (LegChoice::Id(id(2)), None)], "twice"),
         ] {
-            let numbers = choose(&of, id(named), &wanted).map(|all| Vec::from_iter(all.iter().map(|it| it.number)));
+            let numbers = choose(&of, id(named), &wanted)
+                .map(|all| Vec::from_iter(all.iter().map(|it| it.number)));
             assert!(format!("{numbers:?}").contains(expected), "{wanted:?}: {numbers:?}");
         }
     }

@@ -8,8 +8,9 @@ use tributary_wire::query::{AnswerValue, Query, TRANSACTIONS_PER_READ_MAX};
 
 use crate::read::chain_outcome::withheld;
 use crate::{
-    AccountId, AccountName, Amount, AskError, BookedLeg, BookedTransaction, ChainId, Client, Funding, HistoryEntry, LegRole, Link,
-    LookupError, Payment, PaymentFound, PaymentId, Position, Request,
+    AccountId, AccountName, Amount, AskError, BookedLeg, BookedTransaction, ChainId, Client,
+    Funding, HistoryEntry, LegRole, Link, LookupError, Payment, PaymentFound, PaymentId, Position,
+    Request,
 };
 
 /// Most sums or proofs that one call reads at the same time.
@@ -23,7 +24,11 @@ impl Client {
     ///
     /// # Errors
     /// [`LookupError`].
-    pub async fn find_transaction(&self, id: PaymentId, payer: Option<AccountId>) -> Result<(ChainId, BookedTransaction), LookupError> {
+    pub async fn find_transaction(
+        &self,
+        id: PaymentId,
+        payer: Option<AccountId>,
+    ) -> Result<(ChainId, BookedTransaction), LookupError> {
         let (chain, payment, found) = self.find_committed(id, payer).await?;
         let link = found.receipt.link();
         if matches!(link, Some(Link::PartOf(_) | Link::ReversalIn(_)))
@@ -42,8 +47,13 @@ impl Client {
             _ => (vec![payment], None, true),
         };
         let label: AccountName = "payment".parse().expect("a valid name");
-        let reverses = if let Some(Link::RefundOf(original)) = link { Some(original) } else { None };
-        let role = LegRole::Requested { label, funding: hold.map_or(Funding::Balance, Funding::Hold), reverses };
+        let reverses =
+            if let Some(Link::RefundOf(original)) = link { Some(original) } else { None };
+        let role = LegRole::Requested {
+            label,
+            funding: hold.map_or(Funding::Balance, Funding::Hold),
+            reverses,
+        };
         let legs = payments.into_iter().map(|payment| {
             let position = if payment.id == id { found.position } else { Position::NONE };
             BookedLeg { position, payment, role }
@@ -53,7 +63,11 @@ impl Client {
         Ok((chain, BookedTransaction { id: first, account, time, is_complete, legs }))
     }
 
-    async fn find_committed(&self, id: PaymentId, payer: Option<AccountId>) -> Result<(ChainId, Payment, PaymentFound), LookupError> {
+    async fn find_committed(
+        &self,
+        id: PaymentId,
+        payer: Option<AccountId>,
+    ) -> Result<(ChainId, Payment, PaymentFound), LookupError> {
         self.following(|client| async move {
             let customer = payer.filter(|it| it.is_user());
             let chains = customer.map_or_else(|| client.chain_ids(), |it| client.chains_of(it));
@@ -85,13 +99,22 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if a chain of its account does not answer, or none has it.
-    pub async fn booked_transaction(&self, request: &Request, id: PaymentId) -> Result<BookedTransaction, AskError> {
+    pub async fn booked_transaction(
+        &self,
+        request: &Request,
+        id: PaymentId,
+    ) -> Result<BookedTransaction, AskError> {
         let record = Payment { id, ..*request.payment() };
         self.transaction_of(request.routing_account(), id, Some(record)).await?.ok_or(NO_LEGS)
     }
 
     /// The transaction of `account` with this id, and with this record if one is given.
-    pub(super) async fn transaction_of(&self, account: AccountId, id: PaymentId, record: Option<Payment>) -> Result<Option<BookedTransaction>, AskError> {
+    pub(super) async fn transaction_of(
+        &self,
+        account: AccountId,
+        id: PaymentId,
+        record: Option<Payment>,
+    ) -> Result<Option<BookedTransaction>, AskError> {
         self.following(|client| async move {
             for chain in client.chains_of(account) {
                 if let Some(found) = client.outcome_on(chain, id).await?
@@ -108,7 +131,11 @@ impl Client {
         .await
     }
 
-    async fn transactions_at(&self, chain: ChainId, positions: &[Position]) -> Result<Vec<BookedTransaction>, AskError> {
+    async fn transactions_at(
+        &self,
+        chain: ChainId,
+        positions: &[Position],
+    ) -> Result<Vec<BookedTransaction>, AskError> {
         let query = Query::Transactions(positions.to_vec());
         let answer = self.read_as(chain, query, "transactions", |value| match value {
             AnswerValue::Transactions(booked) => Some(booked),
@@ -118,18 +145,26 @@ impl Client {
     }
 
     /// Whether the transaction `id` has exactly the legs of the request, as far as the certificate may read them.
-    pub(super) async fn has_booked(&self, request: &Request, id: PaymentId) -> Result<bool, AskError> {
+    pub(super) async fn has_booked(
+        &self,
+        request: &Request,
+        id: PaymentId,
+    ) -> Result<bool, AskError> {
         let request = request.clone().with_id(id);
         let found = self.transaction_of(request.routing_account(), id, Some(*request.payment()));
         let Some(booked) = found.await? else { return Ok(false) };
-        let requested = booked.legs.iter().filter(|it| matches!(it.role, LegRole::Requested { .. }));
+        let requested =
+            booked.legs.iter().filter(|it| matches!(it.role, LegRole::Requested { .. }));
         let mut shown = requested.peekable();
         for (number, (payment, leg)) in request.transaction_legs().into_iter().enumerate() {
-            let original = request.terms().purpose.reversal().and_then(|it| it.originals.get(number));
+            let original =
+                request.terms().purpose.reversal().and_then(|it| it.originals.get(number));
             let reverses = original.and_then(|it| it.record.parse().ok()).map(|it| it.id);
             let role = LegRole::Requested { label: leg.label, funding: leg.funding, reverses };
             if shown.next_if(|it| (it.payment, it.role) == (payment, role)).is_none()
-                && (booked.is_complete || self.access().covers(leg.payer) || self.access().covers(leg.payee))
+                && (booked.is_complete
+                    || self.access().covers(leg.payer)
+                    || self.access().covers(leg.payee))
             {
                 return Ok(false);
             }
@@ -142,7 +177,10 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer.
-    pub async fn leg_roles(&self, entries: &[(ChainId, Position, Option<Link>)]) -> Result<Vec<Option<LegRole>>, AskError> {
+    pub async fn leg_roles(
+        &self,
+        entries: &[(ChainId, Position, Option<Link>)],
+    ) -> Result<Vec<Option<LegRole>>, AskError> {
         let (mut by_chain, mut roles) = (BTreeMap::<_, BTreeMap<_, _>>::new(), BTreeMap::new());
         for &(chain, position, link) in entries {
             if let Some(Link::PartOf(id) | Link::ReversalIn(id)) = link {
@@ -165,7 +203,12 @@ impl Client {
     }
 
     /// The sum of the legs among `entries` that draw on the hold `of`, or reverse the payment `of`.
-    pub(super) async fn taken_by_legs(&self, chain: ChainId, entries: &[HistoryEntry], of: &Payment) -> Result<u128, AskError> {
+    pub(super) async fn taken_by_legs(
+        &self,
+        chain: ChainId,
+        entries: &[HistoryEntry],
+        of: &Payment,
+    ) -> Result<u128, AskError> {
         let (mut amounts, mut places) = (Vec::new(), Vec::new());
         for HistoryEntry { payment, position, receipt, .. } in entries {
             if payment.debit == of.debit || payment.credit == of.debit {
@@ -186,7 +229,10 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.
-    pub async fn reversed_sums(&self, of: &BookedTransaction) -> Result<Vec<Option<Amount>>, AskError> {
+    pub async fn reversed_sums(
+        &self,
+        of: &BookedTransaction,
+    ) -> Result<Vec<Option<Amount>>, AskError> {
         let mut sums = Vec::with_capacity(of.legs.len());
         for legs in of.legs.chunks(READS_AT_ONCE) {
             let reads = try_join_all(legs.iter().map(|leg| self.reversed_sum(of, leg)));
@@ -195,13 +241,20 @@ impl Client {
         Ok(sums)
     }
 
-    async fn reversed_sum(&self, of: &BookedTransaction, leg: &BookedLeg) -> Result<Option<Amount>, AskError> {
-        let (Some(account), LegRole::Requested { reverses: None, .. }) = (of.account, leg.role) else {
+    async fn reversed_sum(
+        &self,
+        of: &BookedTransaction,
+        leg: &BookedLeg,
+    ) -> Result<Option<Amount>, AskError> {
+        let (Some(account), LegRole::Requested { reverses: None, .. }) = (of.account, leg.role)
+        else {
             return Ok(None);
         };
         // The submitted leg can be hidden, but only its customer matters here.
-        let anchor = anchor_of(of).unwrap_or(Payment { debit: account, credit: account, ..leg.payment });
-        match self.sum_if_kept(reversal_account(&leg.payment, &anchor), &leg.payment, of.time).await {
+        let anchor =
+            anchor_of(of).unwrap_or(Payment { debit: account, credit: account, ..leg.payment });
+        match self.sum_if_kept(reversal_account(&leg.payment, &anchor), &leg.payment, of.time).await
+        {
             Err(AskError::Denied(_)) => Ok(None),
             sum => sum,
         }

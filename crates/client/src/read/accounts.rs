@@ -113,7 +113,10 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if its chain does not answer, or if it can have debts and the router is too old to tell.
-    pub async fn credit_line(&self, account: AccountId) -> Result<Option<AsOf<CreditLine>>, AskError> {
+    pub async fn credit_line(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<AsOf<CreditLine>>, AskError> {
         self.following(|client| async move {
             let lines = client.credit_lines_on(client.chain_of(account), &[account]).await?;
             Ok(lines.into_iter().next())
@@ -126,9 +129,13 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::credit_line`].
-    pub async fn credit_lines(&self, accounts: &[AccountId]) -> Result<Vec<Option<CreditLine>>, AskError> {
+    pub async fn credit_lines(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<Vec<Option<CreditLine>>, AskError> {
         self.following(|client| async move {
-            let (mut by_chain, mut lines) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<AccountId, CreditLine>::new());
+            let (mut by_chain, mut lines) =
+                (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<AccountId, CreditLine>::new());
             for &account in accounts {
                 if account.slot().is_some() {
                     // A successor may read a leaver's accounts, but not in one query with others.
@@ -140,7 +147,9 @@ impl Client {
                 for page in accounts.chunks(PAGE_ENTRIES_MAX as usize) {
                     match client.credit_lines_on(chain, page).await {
                         Err(AskError::Denied(_)) if other.is_some() => break,
-                        read => lines.extend(read?.into_iter().map(|it| (it.value.account, it.value))),
+                        read => {
+                            lines.extend(read?.into_iter().map(|it| (it.value.account, it.value)))
+                        }
                     }
                 }
             }
@@ -149,13 +158,19 @@ impl Client {
         .await
     }
 
-    async fn credit_lines_on(&self, chain: ChainId, accounts: &[AccountId]) -> Result<Vec<AsOf<CreditLine>>, AskError> {
+    async fn credit_lines_on(
+        &self,
+        chain: ChainId,
+        accounts: &[AccountId],
+    ) -> Result<Vec<AsOf<CreditLine>>, AskError> {
         let query = Query::CreditLines(accounts.to_vec());
         let answer = self.read_of_version_9(chain, query, "credit lines", |value| match value {
             AnswerValue::CreditLines(lines) if lines.len() == accounts.len() => Some(lines),
             _ => None,
         });
-        let Some(AsOf { height, time, value: lines, .. }) = answer.await? else { return Ok(Vec::new()) };
+        let Some(AsOf { height, time, value: lines, .. }) = answer.await? else {
+            return Ok(Vec::new());
+        };
         Ok(lines.into_iter().flatten().map(|value| AsOf { chain, height, time, value }).collect())
     }
 

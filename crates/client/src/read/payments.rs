@@ -130,7 +130,8 @@ impl Client {
             if let Some(found) = &answer.found
                 && let Some(payment) = found.payment
             {
-                let read = self.may_be_foreign(answer.chain, found.position, &payment, &found.receipt);
+                let read =
+                    self.may_be_foreign(answer.chain, found.position, &payment, &found.receipt);
                 known.push(((payment, found.receipt), Box::pin(read).await?));
             }
         }
@@ -160,8 +161,7 @@ impl Client {
         }
         let mut report = judge(id, None, &answers, &shape.routes, window_back_ms);
         let shown = report.payment.zip(report.verdict.outcome());
-        report.is_foreign =
-            shown.is_some_and(|(payment, at)| is_foreign(payment, at.receipt));
+        report.is_foreign = shown.is_some_and(|(payment, at)| is_foreign(payment, at.receipt));
         report.others.extend(others);
         Ok(report)
     }
@@ -184,11 +184,19 @@ impl Client {
     /// # Errors
     /// [`AskError`] if a chain does not answer.
     #[doc(hidden)]
-    pub async fn may_be_foreign(&self, chain: ChainId, position: Position, payment: &Payment, receipt: &Receipt) -> Result<bool, AskError> {
+    pub async fn may_be_foreign(
+        &self,
+        chain: ChainId,
+        position: Position,
+        payment: &Payment,
+        receipt: &Receipt,
+    ) -> Result<bool, AskError> {
         let (own, payee) = (self.access().institution(), payment.credit.institution());
         let hold = match receipt.link() {
             _ if own.is_none() || payment.debit.institution() == payee => None,
-            _ if receipt.code == OutcomeCode::Voided => self.voided_holds(chain, &[position]).await?.pop().flatten(),
+            _ if receipt.code == OutcomeCode::Voided => {
+                self.voided_holds(chain, &[position]).await?.pop().flatten()
+            }
             Some(Link::CaptureOf(hold)) => Some(hold),
             link => match self.leg_roles(&[(chain, position, link)]).await?.pop().flatten() {
                 Some(LegRole::Requested { funding: Funding::Hold(hold), .. }) => Some(hold),

@@ -1,7 +1,8 @@
 //! Another institution can have a copy of a payment refused. That must not invite a new attempt.
 
 use tributary_client::{
-    Amount, BookedLeg, BookedTransaction, ChainId, Client, Escrow, Funding, Key, LegRole, Link, OutcomeCode, Payment, Receipt, Request, TimeMs, Verdict,
+    Amount, BookedLeg, BookedTransaction, ChainId, Client, Escrow, Funding, Key, LegRole, Link,
+    OutcomeCode, Payment, Receipt, Request, TimeMs, Verdict,
 };
 use tributary_transport::Listener;
 use tributary_types::{AccountClass, AccountId, InstitutionId};
@@ -101,26 +102,50 @@ async fn a_strangers_payment_under_the_id_does_not_pass_for_the_callers() {
 #[tokio::test]
 async fn a_leg_on_a_strangers_hold_is_the_payees_own_unless_that_is_an_escrow() {
     let (own, hold) = (*draft(0).payment(), draft(0).payment().id);
-    let (label, slot) = ("eve".parse::<tributary_types::AccountName>().unwrap(), own.debit.slot().unwrap());
+    let (label, slot) =
+        ("eve".parse::<tributary_types::AccountName>().unwrap(), own.debit.slot().unwrap());
     let debit = AccountId::named(AccountClass::User, InstitutionId::MAX, &label, slot);
-    let (payment, position, time) = (Payment { debit, ..own }, committed().unwrap().position, TimeMs::new(1));
-    for (funding, is_escrow, is_foreign) in [(Funding::Balance, false, true), (Funding::Hold(hold), false, false), (Funding::Hold(hold), true, true)] {
+    let (payment, position, time) =
+        (Payment { debit, ..own }, committed().unwrap().position, TimeMs::new(1));
+    for (funding, is_escrow, is_foreign) in [
+        (Funding::Balance, false, true),
+        (Funding::Hold(hold), false, false),
+        (Funding::Hold(hold), true, true),
+    ] {
         let setup = Setup::new();
         let (router, _) = setup.router(move |request| {
             let (chain, query) = read(request);
             let found = |id, receipt| {
                 let payment = Some(Payment { id, ..payment });
-                AnswerValue::Payment((chain == HOME).then_some(PaymentFound { payment, receipt, position, time }))
+                AnswerValue::Payment((chain == HOME).then_some(PaymentFound {
+                    payment,
+                    receipt,
+                    position,
+                    time,
+                }))
             };
             let value = match query {
                 Query::Transactions(_) => {
                     let role = LegRole::Requested { label, funding, reverses: None };
                     let legs = vec![BookedLeg { position, payment, role }];
-                    AnswerValue::Transactions(vec![BookedTransaction { id: own.id, account: None, time, is_complete: true, legs }])
+                    AnswerValue::Transactions(vec![BookedTransaction {
+                        id: own.id,
+                        account: None,
+                        time,
+                        is_complete: true,
+                        legs,
+                    }])
                 }
-                Query::Escrows(_) => AnswerValue::Escrows(vec![is_escrow.then(|| Escrow::new(1, Vec::new(), None))]),
-                Query::Outcome(id) if *id == hold => found(hold, Receipt::refused(OutcomeCode::Held, Amount::ZERO)),
-                _ => found(own.id, Receipt::refused(OutcomeCode::Committed, Link::PartOf(own.id).to_detail())),
+                Query::Escrows(_) => {
+                    AnswerValue::Escrows(vec![is_escrow.then(|| Escrow::new(1, Vec::new(), None))])
+                }
+                Query::Outcome(id) if *id == hold => {
+                    found(hold, Receipt::refused(OutcomeCode::Held, Amount::ZERO))
+                }
+                _ => found(
+                    own.id,
+                    Receipt::refused(OutcomeCode::Committed, Link::PartOf(own.id).to_detail()),
+                ),
             };
             answer(chain, 1, value)
         });

@@ -3,8 +3,9 @@
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Batch, Body, Certificate, Header};
 use tributary_client::{
-    AccountStatus, Amount, BlockHeight, ChainId, Funding, Genesis, ItemError, OnNoHeadroom, OperationError,
-    Outcome, OutcomeCode, PayError, Payment, Position, Receipt, Request, TransactionLeg, status_change,
+    AccountStatus, Amount, BlockHeight, ChainId, Funding, Genesis, ItemError, OnNoHeadroom,
+    OperationError, Outcome, OutcomeCode, PayError, Payment, Position, Receipt, Request,
+    TransactionLeg, status_change,
 };
 use tributary_ledger::outcome::{BlockOutcomes, receipts_root};
 use tributary_ledger::proof::{BlockProof, OutcomeProof};
@@ -156,10 +157,17 @@ async fn only_an_answer_for_the_payment_replaces_its_temporary_refusal() {
 }
 
 /// Only the second submission names no merchant. The one with the number `funded` commits.
-async fn send_with_low_float(funded: Option<usize>, cancelled: OutcomeCode) -> Result<(), PayError> {
+async fn send_with_low_float(
+    funded: Option<usize>,
+    cancelled: OutcomeCode,
+) -> Result<(), PayError> {
     let Payment { debit: payee, credit: payer, amount, asset, .. } = *draft(0).payment();
     let (label, funding) = ("promotion".parse().unwrap(), Funding::Balance);
-    let request = Request::transaction(payee, asset, vec![TransactionLeg { label, payer, payee, amount, funding }]);
+    let request = Request::transaction(
+        payee,
+        asset,
+        vec![TransactionLeg { label, payer, payee, amount, funding }],
+    );
     let (setup, mut count) = (Setup::new(), 0);
     let (listener, _) = setup.router(move |request| {
         let RouterRequest::PayWithTerms { terms, .. } = request else { panic!("{request:?}") };

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, AccountName, Amount, ChainId, Detail, Encode as _, Link, OutcomeCode, PaymentId, PaymentRecord,
-    Position, Receipt, TimeMs, canonical,
+    AccountId, AccountName, Amount, ChainId, Detail, Encode as _, Link, OutcomeCode, PaymentId,
+    PaymentRecord, Position, Receipt, TimeMs, canonical,
 };
 
 use super::hash;
@@ -122,7 +122,20 @@ impl Entry {
         };
         let (outcome, receipt) = (receipt.code, Receipt::refused(receipt.code, receipt.detail));
         let (reverses, label, is_decision, captured, end) = Default::default();
-        Self { chain, position, time, payment, receipt, outcome, hold, reverses, label, is_decision, captured, end }
+        Self {
+            chain,
+            position,
+            time,
+            payment,
+            receipt,
+            outcome,
+            hold,
+            reverses,
+            label,
+            is_decision,
+            captured,
+            end,
+        }
     }
 
     /// `None` unless it is a hold.

@@ -129,7 +129,8 @@ async fn erase_submissions(
 ) -> Result<Vec<ReferenceKey>> {
     let (mut keys, mut of_merchants) = (Vec::new(), BTreeSet::new());
     for some in all.chunks(STATEMENT_ROWS_MAX) {
-        let select = "SELECT account, reference, other, merchant FROM payment_texts WHERE submission";
+        let select =
+            "SELECT account, reference, other, merchant FROM payment_texts WHERE submission";
         for row in transaction.rows(among(select, some)).await? {
             let (mut key, merchant) = (ReferenceKey::read(&row)?, row.optional::<AccountId>(3)?);
             if let Some(payee) = merchant.filter(|it| key.other.is_merchant() && *it != key.other) {

@@ -140,7 +140,8 @@ impl Queries {
             }
             Query::Transactions(ref at) => {
                 let at = at_most(at, TRANSACTIONS_PER_READ_MAX, "transactions")?;
-                let (as_of, all) = self.terms(chain, query, reader, at, voids::transactions).await?;
+                let (as_of, all) =
+                    self.terms(chain, query, reader, at, voids::transactions).await?;
                 (as_of, AnswerValue::Transactions(all))
             }
             Query::ReceiptPath { first, count } => {

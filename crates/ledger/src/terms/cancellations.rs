@@ -7,8 +7,8 @@
 use tributary_chain::terms::Terms;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Receipt};
 
-use super::{KeptKey, KeyScope};
 use super::transactions::{checked_legs, sponsored_party};
+use super::{KeptKey, KeyScope};
 use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::{ChainState, Ledger};

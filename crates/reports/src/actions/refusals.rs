@@ -2,8 +2,8 @@
 
 use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
-    AccountClass, AccountId, Amount, AskError, Backing, Balance, Charter, Client, LookupError, OutcomeCode,
-    Payment, PaymentId, PaymentKind, Purpose, Request,
+    AccountClass, AccountId, Amount, AskError, Backing, Balance, Charter, Client, LookupError,
+    OutcomeCode, Payment, PaymentId, PaymentKind, Purpose, Request,
 };
 
 use crate::features::clearing::headroom_of;

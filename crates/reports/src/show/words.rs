@@ -1,8 +1,8 @@
 //! What people call currencies, payments and sums.
 
 use tributary_client::{
-    AccountClass, AccountId, AssetId, Balance, Client, LegRole, Link, MerchantTotals, Money, MovementKind,
-    MovementSums, OutcomeCode, Payment, PaymentId, Receipt,
+    AccountClass, AccountId, AssetId, Balance, Client, LegRole, Link, MerchantTotals, Money,
+    MovementKind, MovementSums, OutcomeCode, Payment, PaymentId, Receipt,
 };
 
 use crate::ISSUER;

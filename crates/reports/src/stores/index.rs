@@ -177,9 +177,11 @@ async fn complete_entries_of(
         let reason = "a router or node of release 0.2 does not tell the hold of a void: upgrade it";
         return Err(AskError::Refused(reason.to_owned()));
     }
-    let is_leg = |it: &Entry| matches!(it.receipt.link(), Some(Link::PartOf(_) | Link::ReversalIn(_)));
+    let is_leg =
+        |it: &Entry| matches!(it.receipt.link(), Some(Link::PartOf(_) | Link::ReversalIn(_)));
     if entries.iter().any(|it| is_leg(it) && it.label.is_none()) {
-        let reason = "releases before 0.4 do not tell the legs of a transaction: upgrade the router";
+        let reason =
+            "releases before 0.4 do not tell the legs of a transaction: upgrade the router";
         return Err(AskError::Refused(reason.to_owned()));
     }
     Ok(entries)

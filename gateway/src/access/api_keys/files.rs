@@ -42,7 +42,11 @@ impl KeyFiles {
     pub fn write(&self, key: &ApiKey) -> Result<()> {
         let is_limited = !key.limits.is_empty()
             || matches!(key.rights, Rights::RefundingMerchant(_))
-            || key.rights.scopes().iter().any(|it| *it == Scope::Accounts || LATER_SCOPES.contains(it));
+            || key
+                .rights
+                .scopes()
+                .iter()
+                .any(|it| *it == Scope::Accounts || LATER_SCOPES.contains(it));
         let path = self.path(&key.id, if is_limited { LIMITED } else { PLAIN });
         let write = || -> io::Result<()> {
             tributary_files::create_directory(&self.directory)?;

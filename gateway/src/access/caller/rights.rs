@@ -12,12 +12,12 @@ impl Caller {
         let Rights::Scopes(scopes) = &self.key().rights else {
             return Err(if self.person().is_some() { not_of_role() } else { not_its_merchant() });
         };
-        if scopes.contains(&scope) || (scope == Scope::Accounts && scopes.contains(&Scope::Admin)) {
+        if scopes.contains(&scope) || (scope.is_part_of_admin() && scopes.contains(&Scope::Admin)) {
             Ok(())
         } else if self.person().is_some() {
             Err(not_of_role())
         } else {
-            let or_admin = if scope == Scope::Accounts { "admin or " } else { "" };
+            let or_admin = if scope.is_part_of_admin() { "admin or " } else { "" };
             Err(Code::Forbidden
                 .because(format!("this needs a key with the scope {or_admin}{scope}")))
         }

@@ -165,8 +165,11 @@ impl Submission {
             Ok(()) => self.problem(error),
             Err(_) => {
                 let mut problem = self.problem(error.without_balance(self.request.sent().debit));
-                if self.purpose().transaction().is_some() && problem.is(OutcomeCode::InsufficientFunds) {
-                    let detail = "a payer's money does not cover its leg in its turn; no leg has moved";
+                if self.purpose().transaction().is_some()
+                    && problem.is(OutcomeCode::InsufficientFunds)
+                {
+                    let detail =
+                        "a payer's money does not cover its leg in its turn; no leg has moved";
                     detail.clone_into(&mut problem.0.detail);
                 }
                 problem
@@ -283,7 +286,9 @@ impl Submission {
     /// Names the field of the request that has caused a refusal.
     fn with_field(&self, problem: Problem, code: OutcomeCode) -> Problem {
         match (code, self.purpose()) {
-            (OutcomeCode::PeriodTooLong, Purpose::Hold { .. } | Purpose::Escrow(_)) => problem.at("seconds"),
+            (OutcomeCode::PeriodTooLong, Purpose::Hold { .. } | Purpose::Escrow(_)) => {
+                problem.at("seconds")
+            }
             (OutcomeCode::FeeAboveMaximum, _) => problem.at("fee_max"),
             (OutcomeCode::ApprovalMissing, _) => problem.at("approval"),
             (OutcomeCode::OwnerSignatureInvalid, _)

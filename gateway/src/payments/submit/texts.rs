@@ -66,8 +66,8 @@ async fn attach(all: &[Submission], caller: &Caller, in_flight: usize) -> Result
     for it in all {
         let Some(texts) = it.attachment() else { continue };
         checks.push(async move {
-            let is_late =
-                it.identity.id.is_some() && Box::pin(request_has_executed(client, &it.request)).await?;
+            let is_late = it.identity.id.is_some()
+                && Box::pin(request_has_executed(client, &it.request)).await?;
             Ok::<_, Problem>((!is_late).then(|| texts.before(&it.request)))
         });
     }

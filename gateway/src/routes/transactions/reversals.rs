@@ -120,10 +120,11 @@ impl NewReversal {
         };
         let identity = Identity::new(self.id, key)?;
         let (payer, client) = (payer.resolve(caller).await?, caller.client());
-        let request = Box::pin(client.reversal(of, payer, &wanted)).await.map_err(|it| match it {
-            ReversalError::Invalid(rule) => Code::InvalidRequest.because(rule),
-            ReversalError::Lookup(error) => not_found(Code::UnknownPayment, error),
-        })?;
+        let request =
+            Box::pin(client.reversal(of, payer, &wanted)).await.map_err(|it| match it {
+                ReversalError::Invalid(rule) => Code::InvalidRequest.because(rule),
+                ReversalError::Lookup(error) => not_found(Code::UnknownPayment, error),
+            })?;
         if request.payment().kind == PaymentKind::Redeem {
             Box::pin(check_top_up(caller, of, request.payment().debit)).await?;
         }
@@ -163,7 +164,9 @@ async fn check_top_up(caller: &Caller, id: PaymentId, payee: AccountId) -> Resul
             .because("this is the return of a withdrawal: request a new withdrawal")),
         Some(texts) if !texts.is_missing => Ok(()),
         _ => Err(Code::Unavailable
-            .because("the top-up's texts, which tell whether it returns a withdrawal, were not read")
+            .because(
+                "the top-up's texts, which tell whether it returns a withdrawal, were not read",
+            )
             .and("repeat the request, with the same id or key")),
     }
 }

@@ -47,7 +47,8 @@ impl Holds {
             (Some(purpose), OutcomeCode::Held) if let Some(duration_ms) = purpose.hold_ms() => {
                 let (payer, merchant) = (payment.debit, payment.credit);
                 let (until, escrow) = (time.plus_ms(duration_ms), purpose.escrow().cloned());
-                let hold = OpenHold { payer, merchant, rest: amount, until, escrow, is_arriving: false };
+                let hold =
+                    OpenHold { payer, merchant, rest: amount, until, escrow, is_arriving: false };
                 self.0.insert((payer, payment.id), hold);
                 "hold: made"
             }
@@ -69,8 +70,12 @@ impl Holds {
                 let hold = self.take(*id, (payment.debit, payment.credit), outcome, authority)?;
                 if hold.escrow.is_some() { "escrow: voided" } else { "hold: voided" }
             }
-            (Some(it), OutcomeCode::LimitReached) if it.hold_ms().is_some() => "hold: refused, no room",
-            (Some(it), OutcomeCode::ApprovalMissing) if it.named_hold().is_some() => "escrow: approval missing",
+            (Some(it), OutcomeCode::LimitReached) if it.hold_ms().is_some() => {
+                "hold: refused, no room"
+            }
+            (Some(it), OutcomeCode::ApprovalMissing) if it.named_hold().is_some() => {
+                "escrow: approval missing"
+            }
             (Some(_), OutcomeCode::CaptureExceedsHold) => "hold: capture refused, too much",
             (Some(_), OutcomeCode::HoldNotOpen) => "hold: not open",
             (_, OutcomeCode::InsufficientFunds) if self.held(payment.debit) > 0 => {
@@ -146,7 +151,12 @@ impl Holds {
     }
 
     /// Puts back what a capture leaves. Returns the line for the tally.
-    fn keep_rest(&mut self, id: PaymentId, hold: OpenHold, amount: u128) -> Result<&'static str, String> {
+    fn keep_rest(
+        &mut self,
+        id: PaymentId,
+        hold: OpenHold,
+        amount: u128,
+    ) -> Result<&'static str, String> {
         let rest = hold.rest.checked_sub(amount);
         let rest = rest.ok_or_else(|| format!("{amount} captured of {hold:?}"))?;
         let line = match rest {

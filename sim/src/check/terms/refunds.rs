@@ -105,7 +105,9 @@ impl Refunds {
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self) {
-        to.paid.extend(self.paid.extract_if(.., |_, it| it.home.is_some_and(|user| slots.has_user(user))));
+        to.paid.extend(
+            self.paid.extract_if(.., |_, it| it.home.is_some_and(|user| slots.has_user(user))),
+        );
         to.rebooked.extend(self.rebooked.extract_if(.., |(user, _)| slots.has_user(*user)));
     }
 

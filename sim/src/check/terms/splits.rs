@@ -64,7 +64,8 @@ impl Splits {
                 *self.received.entry(payment.credit).or_default() += payment.amount.get();
                 // The checkers `added legs`, `transactions` and `credit` account for these.
                 let is_other =
-                    matches!(outcome.receipt.link(), Some(Link::FeeOf(_) | Link::SeizedBy(_))) || is_of_transaction_or_credit(outcome.receipt);
+                    matches!(outcome.receipt.link(), Some(Link::FeeOf(_) | Link::SeizedBy(_)))
+                        || is_of_transaction_or_credit(outcome.receipt);
                 if outcome.is_late() && !is_other {
                     tally.count("split: further leg paid");
                     paid.push((payment.debit, payment.credit, payment.amount));

@@ -8,7 +8,11 @@ use super::Outcome;
 use crate::model::Authority;
 use crate::runtime::tally::Tally;
 
-pub(super) fn executed(outcomes: &[Outcome<'_>], authority: &Authority, tally: &mut Tally) -> Result<(), String> {
+pub(super) fn executed(
+    outcomes: &[Outcome<'_>],
+    authority: &Authority,
+    tally: &mut Tally,
+) -> Result<(), String> {
     let (mut ordered, mut booked) = (Vec::new(), Vec::new());
     for outcome in outcomes {
         let own = outcome.payment;

@@ -65,8 +65,12 @@ impl AddedLegs {
                     found.ok_or_else(|| format!("no new order seizes {payment:?}"))?;
                 }
                 Some(Link::CaptureOf(_) | Link::CorrectionOf(_)) => {}
-                Some(_) if let Some(terms) = origin.terms.and_then(|it| it.purpose.transaction()) => {
-                    for leg in terms.legs.iter().filter(|it| !matches!(it.funding, Funding::Hold(_))) {
+                Some(_)
+                    if let Some(terms) = origin.terms.and_then(|it| it.purpose.transaction()) =>
+                {
+                    for leg in
+                        terms.legs.iter().filter(|it| !matches!(it.funding, Funding::Hold(_)))
+                    {
                         shared.insert((leg.payer, payment.id), terms.sender());
                         allowed.insert((terms.sender(), payment.id), most);
                     }
@@ -76,10 +80,7 @@ impl AddedLegs {
                 {
                     let waits = reserves_fees && code == OutcomeCode::InTransit;
                     let allowances = if waits { &mut self.sent } else { &mut allowed };
-                    allowances.insert(
-                        (payment.debit, payment.id),
-                        most,
-                    );
+                    allowances.insert((payment.debit, payment.id), most);
                 }
                 _ if code.is_committed() => {
                     let key = (payment.debit, payment.id);

@@ -113,14 +113,18 @@ impl Chain {
             Told::Refunded(rows) => Some(Note::Refunded(self.sums_to_send(rows, sums)?)),
             Told::Accounts => parcel.as_mut().map(|it| Note::Accounts(it.accounts.split_off(0))),
             Told::Holds | Told::Escrows => parcel.as_mut().map(|it| {
-                let is_sent = |hold: &mut Hold| hold.escrow.is_some() == matches!(told, Told::Escrows);
+                let is_sent =
+                    |hold: &mut Hold| hold.escrow.is_some() == matches!(told, Told::Escrows);
                 Note::Holds(it.holds.extract_if(.., is_sent).collect())
             }),
             Told::CreditLines => parcel.as_mut().map(|it| Note::CreditLines(it.lines.split_off(0))),
             Told::Orders => parcel.as_mut().map(|it| Note::Orders(std::mem::take(&mut it.orders))),
             Told::HandOver => {
                 let sent = parcel.take().filter(|it| {
-                    it.accounts.is_empty() && it.holds.is_empty() && it.orders.is_empty() && it.lines.is_empty()
+                    it.accounts.is_empty()
+                        && it.holds.is_empty()
+                        && it.orders.is_empty()
+                        && it.lines.is_empty()
                 });
                 sent.map(|it| Note::HandOver(Box::new(it)))
             }

@@ -62,7 +62,9 @@ impl Chain {
         if step.is_some_and(|step| step.is_reserved) {
             let allows = |it: &Placement| it.slot_for(open.account) == open.account.slot();
             let is_free = self.version().has_transactions && self.other_id(open, None).is_none();
-            if !is_free && !self.shape.placement.iter().any(|it| it.rule.concerns(open) && allows(&it.rule)) {
+            if !is_free
+                && !self.shape.placement.iter().any(|it| it.rule.concerns(open) && allows(&it.rule))
+            {
                 return Err(OutcomeCode::WrongChain.into());
             }
         } else if let Some(placed) = self.other_id(open, step.and_then(|step| step.purpose)) {
@@ -74,7 +76,10 @@ impl Chain {
     }
 
     /// The first step for a name that chooses its slot.
-    pub(in crate::model) fn reserve_name(&mut self, ReserveName { open, slot }: &ReserveName) -> Result<(), Refused> {
+    pub(in crate::model) fn reserve_name(
+        &mut self,
+        ReserveName { open, slot }: &ReserveName,
+    ) -> Result<(), Refused> {
         if !self.is_new_account(open)? {
             return Ok(());
         }

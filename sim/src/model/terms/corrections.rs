@@ -40,8 +40,12 @@ impl Chain {
             false => (redeem.id, proof.header.time),
         };
         let paid = paid.plus_ms(400 * 86_400_000);
-        let sum =
-            self.add_to_sum(payment, (redeem.debit, &Payment { id, ..redeem }), paid, terms.refunded_before)?;
+        let sum = self.add_to_sum(
+            payment,
+            (redeem.debit, &Payment { id, ..redeem }),
+            paid,
+            terms.refunded_before,
+        )?;
         self.check_corrected_accounts(signed)?;
         self.check_embargo(payment)?;
         if !is_rebooking {

@@ -72,7 +72,12 @@ impl Chain {
         let passed = self.check_policies(signed, &[payment])?;
         self.check_headroom(&[payment], "clearing: no headroom, hold")?;
         let until = self.block.time.plus_ms(duration_ms);
-        self.keep_hold(Hold { payment, rest: payment.amount.get(), until, escrow: escrow.cloned() });
+        self.keep_hold(Hold {
+            payment,
+            rest: payment.amount.get(),
+            until,
+            escrow: escrow.cloned(),
+        });
         self.follow_policies(passed);
         Ok(Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into())))
     }
@@ -126,7 +131,11 @@ impl Chain {
     }
 
     /// Enough of its keys must have signed, and all but a void need its document.
-    pub(super) fn check_escrow(&self, signed: SignedPayment<'_>, hold: &Hold) -> Result<(), Refused> {
+    pub(super) fn check_escrow(
+        &self,
+        signed: SignedPayment<'_>,
+        hold: &Hold,
+    ) -> Result<(), Refused> {
         let Some(Escrow { signers, document }) = &hold.escrow else { return Ok(()) };
         let has_document = signed.terms.is_some_and(|it| {
             document.is_none() || it.document == *document || matches!(it.purpose, Purpose::Void(_))
@@ -151,7 +160,11 @@ impl Chain {
     }
 
     /// A void repeats the amount of its hold.
-    pub(super) fn void(&mut self, signed: SignedPayment<'_>, id: PaymentId) -> Result<Receipt, Refused> {
+    pub(super) fn void(
+        &mut self,
+        signed: SignedPayment<'_>,
+        id: PaymentId,
+    ) -> Result<Receipt, Refused> {
         let payment = &signed.payment;
         let hold = self.hold_between(payment, id)?;
         self.check_escrow(signed, &hold)?;

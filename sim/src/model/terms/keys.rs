@@ -176,7 +176,11 @@ impl Chain {
     }
 
     /// Checks the chain, and returns the account for which the sender must act.
-    fn party_to_cancel(&self, signed: SignedPayment<'_>, terms: &Terms) -> Result<AccountId, Refused> {
+    fn party_to_cancel(
+        &self,
+        signed: SignedPayment<'_>,
+        terms: &Terms,
+    ) -> Result<AccountId, Refused> {
         if let Some(it) = terms.purpose.transaction() {
             return self.party_of_record(&signed.payment, it);
         }
@@ -184,8 +188,12 @@ impl Chain {
         check_shape(&payment, self.is_hf())?;
         self.check_place(&payment)?;
         match terms.purpose.named_hold() {
-            Some(id) if payment.kind == PaymentKind::Payment => Ok(self.party_to_end_hold(signed, id)),
-            None if payer == payment.debit || payment.debit.class() == AccountClass::Hf => Ok(payer),
+            Some(id) if payment.kind == PaymentKind::Payment => {
+                Ok(self.party_to_end_hold(signed, id))
+            }
+            None if payer == payment.debit || payment.debit.class() == AccountClass::Hf => {
+                Ok(payer)
+            }
             _ => Err(OutcomeCode::KindMismatch.into()),
         }
     }

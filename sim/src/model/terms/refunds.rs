@@ -106,8 +106,12 @@ impl Chain {
         self.block.seen.extend(is_leg.then_some("exchange: refused, plain refund of a leg"));
         let is_seized = matches!(proof.receipt.link(), Some(Link::SeizedBy(_)));
         let is_final = self.version().has_transactions
-            && matches!(proof.receipt.link(), Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_)));
-        let is_paid = proof.receipt.code == OutcomeCode::Committed && !is_seized && !is_leg && !is_final;
+            && matches!(
+                proof.receipt.link(),
+                Some(Link::ReversalIn(_) | Link::Loan(_) | Link::Repayment(_))
+            );
+        let is_paid =
+            proof.receipt.code == OutcomeCode::Committed && !is_seized && !is_leg && !is_final;
         let payment = proof.record.parse().ok().filter(|_| is_paid);
         let sum = self.sum_after(&signed.payment, payment, proof, terms.refunded_before)?;
         let receipt = self.pay(signed)?;

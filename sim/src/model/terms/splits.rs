@@ -53,9 +53,14 @@ impl Chain {
         Ok(legs)
     }
 
-    pub(super) fn check_payees(&mut self, legs: &[Payment], passes_freeze: bool) -> Result<(), Refused> {
+    pub(super) fn check_payees(
+        &mut self,
+        legs: &[Payment],
+        passes_freeze: bool,
+    ) -> Result<(), Refused> {
         for leg in legs {
-            if self.parties_with(leg, passes_freeze.then_some(leg.debit))?.1.room < leg.amount.get() {
+            if self.parties_with(leg, passes_freeze.then_some(leg.debit))?.1.room < leg.amount.get()
+            {
                 return Err(OutcomeCode::AmountOverflow.into());
             }
         }

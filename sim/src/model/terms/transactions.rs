@@ -24,23 +24,37 @@ const LEGS_MAX: usize = 64;
 type Leg = (Payment, Funding);
 
 impl Chain {
-    pub(super) fn transact(&mut self, signed: SignedPayment<'_>, terms: &TransactionTerms) -> Result<Receipt, Refused> {
+    pub(super) fn transact(
+        &mut self,
+        signed: SignedPayment<'_>,
+        terms: &TransactionTerms,
+    ) -> Result<Receipt, Refused> {
         let legs = legs_of(&signed.payment, terms).ok_or(Malformed)?;
         let outcome = self.run_legs(signed, terms, &legs);
         if outcome.is_err_and(|it| it.code == NoHeadroom) {
             legs.iter().for_each(|(leg, _)| self.postpone(leg));
         }
-        outcome.map_err(|it| if is_private(it, &signed.payment, &legs) { it.code.into() } else { it })
+        outcome
+            .map_err(|it| if is_private(it, &signed.payment, &legs) { it.code.into() } else { it })
     }
 
     /// Checks form and chain, and returns the account for which the sender of the submitted leg must act.
-    pub(super) fn party_of_record(&self, own: &Payment, terms: &TransactionTerms) -> Result<AccountId, Refused> {
+    pub(super) fn party_of_record(
+        &self,
+        own: &Payment,
+        terms: &TransactionTerms,
+    ) -> Result<AccountId, Refused> {
         let legs = legs_of(own, terms).ok_or(Malformed)?;
         self.check_chain_of(terms.account)?;
         Ok(if legs.iter().any(|it| it.0 == *own && is_held(it.1)) { own.credit } else { own.debit })
     }
 
-    fn run_legs(&mut self, signed: SignedPayment<'_>, terms: &TransactionTerms, legs: &[Leg]) -> Result<Receipt, Refused> {
+    fn run_legs(
+        &mut self,
+        signed: SignedPayment<'_>,
+        terms: &TransactionTerms,
+        legs: &[Leg],
+    ) -> Result<Receipt, Refused> {
         let unheld: Vec<_> = legs.iter().filter(|it| !is_held(it.1)).map(|it| it.0).collect();
         self.check_chain_of(terms.account)?;
         self.check_authority(signed, legs)?;
@@ -52,9 +66,11 @@ impl Chain {
         }
         for leg in &unheld {
             // A joint signature is that of the record's payer alone.
-            self.holder(leg.debit).iter().try_for_each(|payer| match leg.debit == signed.payment.debit {
-                true => self.check_owner(payer, signed),
-                false => self.check_single_owner(payer, signed),
+            self.holder(leg.debit).iter().try_for_each(|payer| {
+                match leg.debit == signed.payment.debit {
+                    true => self.check_owner(payer, signed),
+                    false => self.check_single_owner(payer, signed),
+                }
             })?;
         }
         let mut passed = self.check_transaction_policies(signed, &unheld)?;
@@ -114,7 +130,8 @@ impl Chain {
             if leg.credit.institution() != credit.institution() {
                 return Err(Unauthorized.into());
             }
-            let so_far = legs[..=place].iter().filter(|it| (it.0.debit, it.1) == (leg.debit, funding));
+            let so_far =
+                legs[..=place].iter().filter(|it| (it.0.debit, it.1) == (leg.debit, funding));
             self.check_captured(signed, &hold, &leg, so_far.map(|it| it.0.amount.get()).sum())?;
             if self.is_hold_paused(&leg) {
                 return Err(NoHeadroom.into());
@@ -124,7 +141,13 @@ impl Chain {
     }
 
     /// Pays the legs in their order, each after its loan. Returns the receipt of `own`.
-    fn pay_transaction(&mut self, own: &Payment, legs: &[Leg], funds: &Funds, link: Link) -> Receipt {
+    fn pay_transaction(
+        &mut self,
+        own: &Payment,
+        legs: &[Leg],
+        funds: &Funds,
+        link: Link,
+    ) -> Receipt {
         let mut receipt = None;
         for (place, (leg, funding)) in legs.iter().enumerate() {
             if let Funding::Hold(id) = *funding {
@@ -149,11 +172,15 @@ fn is_private(refused: Refused, own: &Payment, legs: &[Leg]) -> bool {
     let payers = legs.iter().map(|it| it.0.debit);
     let parties = payers.clone().chain(legs.iter().map(|it| it.0.credit));
     let (side, tested): (_, Vec<_>) = match refused.code {
-        InsufficientFunds | PolicyRefused | ApprovalMissing | FeeAboveMaximum => (own.debit, payers.collect()),
+        InsufficientFunds | PolicyRefused | ApprovalMissing | FeeAboveMaximum => {
+            (own.debit, payers.collect())
+        }
         CreditAccountFrozen => (own.credit, parties.filter(|it| it.is_user()).collect()),
         _ => return false,
     };
-    tested.iter().any(|it| if side.is_user() { it.institution() != side.institution() } else { *it != side })
+    tested
+        .iter()
+        .any(|it| if side.is_user() { it.institution() != side.institution() } else { *it != side })
 }
 
 const fn is_held(funding: Funding) -> bool {
@@ -187,7 +214,9 @@ fn legs_of(own: &Payment, terms: &TransactionTerms) -> Option<Vec<Leg>> {
 }
 
 fn is_well_formed(TransactionTerms { account, legs, reversal }: &TransactionTerms) -> bool {
-    let is_party = |id: AccountId| id.is_merchant() || id.is_user() && account.is_user() && id.slot() == account.slot();
+    let is_party = |id: AccountId| {
+        id.is_merchant() || id.is_user() && account.is_user() && id.slot() == account.slot()
+    };
     let fits = |leg: &TransactionLeg| {
         let is_chargeback = reversal.is_some() && legs.len() == 1 && leg.payee.class() == Issuer;
         let may_be_held = reversal.is_none() && leg.payer.is_user() && leg.payee.is_merchant();
@@ -197,12 +226,14 @@ fn is_well_formed(TransactionTerms { account, legs, reversal }: &TransactionTerm
             && is_party(leg.payer)
             && (is_party(leg.payee) || is_chargeback)
             && (may_be_held || !is_held(leg.funding))
-            && (!is_proxy || legs.iter().all(|it| it.payer != leg.payer || it.funding == leg.funding))
+            && (!is_proxy
+                || legs.iter().all(|it| it.payer != leg.payer || it.funding == leg.funding))
     };
     let sponsors = legs.iter().filter(|it| !is_held(it.funding)).map(|it| it.payer.institution());
     let fits_purpose = match reversal {
         Some(reversal) => {
-            let ids: BTreeSet<_> = reversal.originals.iter().map(|it| it.record.id_bytes()).collect();
+            let ids: BTreeSet<_> =
+                reversal.originals.iter().map(|it| it.record.id_bytes()).collect();
             [ids.len(), reversal.originals.len()] == [legs.len(); 2]
         }
         None => legs.iter().any(|it| [it.payer, it.payee].contains(account)),

@@ -59,7 +59,8 @@ impl Workload {
         let payer = self.some_line(context, |_| true)?.account;
         let found = ledger_of(payer, context).and_then(|it| it.account(&payer));
         let balance = found.map_or(0, |it| it.credits.get().saturating_sub(it.debits.get()));
-        let (asset, near) = (asset_of(payer), if payer.is_user() { payer } else { self.some_party()? });
+        let (asset, near) =
+            (asset_of(payer), if payer.is_user() { payer } else { self.some_party()? });
         let parties = self.parties_beside(near, asset, context);
         let payee = self.one_of(&parties, |it| it != payer)?;
         let most = if payer.is_user() { LIMIT_PENCE_MAX / 4 } else { LIMIT_PENCE_MAX };
@@ -84,11 +85,21 @@ impl Workload {
         Some(self.credit_order(context, line.account, change))
     }
 
-    fn credit_order(&mut self, context: &Context, account: AccountId, change: CreditChange) -> Order {
+    fn credit_order(
+        &mut self,
+        context: &Context,
+        account: AccountId,
+        change: CreditChange,
+    ) -> Order {
         let chain = route_account(account, &context.cluster.genesis.routes);
         let own = account.institution();
         let sender = if self.prng.happens(WRONG_SENDER) { other_institution(own) } else { own };
-        self.operation(context, chain, sender, Action::ChangeCredit(ChangeCredit { account, change }))
+        self.operation(
+            context,
+            chain,
+            sender,
+            Action::ChangeCredit(ChangeCredit { account, change }),
+        )
     }
 
     fn some_line<'a>(
@@ -97,7 +108,8 @@ impl Workload {
         fits: impl Fn(&CreditLine) -> bool,
     ) -> Option<&'a CreditLine> {
         let ledgers = context.checks.predicted.ledgers().values();
-        let mut lines: Vec<_> = ledgers.flat_map(|it| it.credit_lines()).filter(|it| fits(it)).collect();
+        let mut lines: Vec<_> =
+            ledgers.flat_map(|it| it.credit_lines()).filter(|it| fits(it)).collect();
         lines.sort_by_key(|it| it.account);
         self.prng.pick(&lines).copied()
     }

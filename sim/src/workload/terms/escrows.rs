@@ -13,7 +13,12 @@ use crate::workload::Workload;
 impl Workload {
     /// One id in three is for an escrow, once the payer's chain takes them. An earlier hold under such
     /// an id is plain, and still gets approvals.
-    pub(super) fn escrow_for(&self, context: &Context, payer: AccountId, hold: PaymentId) -> Option<Escrow> {
+    pub(super) fn escrow_for(
+        &self,
+        context: &Context,
+        payer: AccountId,
+        hold: PaymentId,
+    ) -> Option<Escrow> {
         let bytes = *Domain::Order.hash_value(&hold).as_bytes();
         (bytes[3].is_multiple_of(3) && has_version_9(payer, context)).then(|| Escrow {
             signers: self.customers.two_of_three(0),
@@ -21,7 +26,12 @@ impl Workload {
         })
     }
 
-    pub(super) fn purpose_of_hold(&mut self, context: &Context, hold: &Payment, duration_ms: u64) -> Purpose {
+    pub(super) fn purpose_of_hold(
+        &mut self,
+        context: &Context,
+        hold: &Payment,
+        duration_ms: u64,
+    ) -> Purpose {
         let Some(mut escrow) = self.escrow_for(context, hold.debit, hold.id) else {
             return Purpose::Hold { duration_ms };
         };
@@ -32,7 +42,12 @@ impl Workload {
     }
 
     /// A capture or void. The payer's institution sends half of those for escrows.
-    pub(super) fn order_on_hold(&mut self, context: &Context, payment: &Payment, purpose: Purpose) -> Option<Order> {
+    pub(super) fn order_on_hold(
+        &mut self,
+        context: &Context,
+        payment: &Payment,
+        purpose: Purpose,
+    ) -> Option<Order> {
         let Some(escrow) = self.escrow_for(context, payment.debit, purpose.named_hold()?) else {
             return Some(self.order_for(context, payment, purpose));
         };
@@ -52,7 +67,8 @@ impl Workload {
         context: &Context,
     ) -> Option<()> {
         let mistake = self.prng.below(10);
-        terms.document = if mistake == 0 { self.document(context, payment) } else { escrow.document };
+        terms.document =
+            if mistake == 0 { self.document(context, payment) } else { escrow.document };
         self.approve(payment, terms, sender, context)?;
         match (mistake, &mut terms.approval) {
             (1, approval) => *approval = None,

@@ -49,7 +49,8 @@ impl Workload {
         };
         let parties = self.parties_beside(account, asset, context);
         let is_longest = self.prng.happens(LONGEST);
-        let count = if is_longest { TRANSACTION_LEGS_MAX } else { 1 + self.prng.index(USUAL_LEGS_MAX) };
+        let count =
+            if is_longest { TRANSACTION_LEGS_MAX } else { 1 + self.prng.index(USUAL_LEGS_MAX) };
         let (of_merchants, mut legs) = (self.some_funding(), Vec::new());
         for index in 0..count {
             if let Some(hold) = hold.filter(|_| index < 2) {
@@ -59,8 +60,11 @@ impl Workload {
                 continue;
             }
             let is_own = account.has_sponsor_of(sender) && (index == 0 || self.prng.below(2) == 0);
-            let payer =
-                if is_own { account } else { self.one_of(&parties, |it| it.has_sponsor_of(sender))? };
+            let payer = if is_own {
+                account
+            } else {
+                self.one_of(&parties, |it| it.has_sponsor_of(sender))?
+            };
             let payee = self.one_of(&parties, |it| it != payer)?;
             let funding = if payer.is_user() { self.some_funding() } else { of_merchants };
             legs.push(leg(payer, payee, self.pence(1, if is_longest { 3 } else { 40 }), funding)?);
@@ -74,11 +78,14 @@ impl Workload {
     fn reversal(&mut self, context: &mut Context) -> Option<Order> {
         let chosen = self.payment_to_reverse(&context.archive)?;
         let (paid, block) = (chosen.payment, chosen.all_of_block());
-        let is_beside =
-            |it: &&ArchivedPayment| !it.receipt.replay && it.receipt.link() == chosen.receipt.link();
-        let parts = if is_part(chosen) { block.iter().filter(is_beside).collect() } else { vec![chosen] };
+        let is_beside = |it: &&ArchivedPayment| {
+            !it.receipt.replay && it.receipt.link() == chosen.receipt.link()
+        };
+        let parts =
+            if is_part(chosen) { block.iter().filter(is_beside).collect() } else { vec![chosen] };
         // A block lists the submitted leg first.
-        let anchor = if self.prng.below(8) == 0 { self.prng.pick(&block)? } else { *parts.first()? };
+        let anchor =
+            if self.prng.below(8) == 0 { self.prng.pick(&block)? } else { *parts.first()? };
         let home = routing_account(anchor.payment.debit, anchor.payment.credit);
         let account = if home.is_user() { home } else { anchor.payment.credit };
         let (funding, is_whole) = (self.some_funding(), self.prng.below(2) == 0);
@@ -117,7 +124,8 @@ impl Workload {
             _ => others,
         };
         let wants_part = self.prng.below(2) == 0;
-        let fits = |it: &&ArchivedPayment| it.receipt.code.is_committed() && is_part(it) == wants_part;
+        let fits =
+            |it: &&ArchivedPayment| it.receipt.code.is_committed() && is_part(it) == wants_part;
         self.mostly_recent(&Vec::from_iter(list.iter().filter(fits))).copied()
     }
 
@@ -129,8 +137,9 @@ impl Workload {
         asset: AssetId,
     ) -> Option<Order> {
         let id = self.id(context);
-        let submitted =
-            |it: &TransactionTerms| it.payments(id, asset, reference(id)).get(it.submitted()).copied();
+        let submitted = |it: &TransactionTerms| {
+            it.payments(id, asset, reference(id)).get(it.submitted()).copied()
+        };
         let mut payment = submitted(&transaction)?;
         if self.prng.happens(WITH_MISTAKE) {
             self.spoil_transaction(context, &mut transaction)?;
@@ -201,7 +210,8 @@ impl Workload {
         context: &Context,
     ) -> Vec<AccountId> {
         let hf = context.checks.ledger(context.cluster.hf);
-        let merchants = every_merchant().filter(|it| hf.is_some_and(|hf| hf.merchant(it).is_some()));
+        let merchants =
+            every_merchant().filter(|it| hf.is_some_and(|hf| hf.merchant(it).is_some()));
         let users = self.directory.users().map(|(.., user)| user);
         let users = users.filter(|it| account.is_user() && it.slot() == account.slot());
         merchants.chain(users).filter(|it| asset_of(*it) == asset).collect()

@@ -65,7 +65,11 @@ impl Compliance<'_> {
             let pays = all.iter().any(|(_, leg)| leg.payer == account);
             all.retain(|(_, leg)| account == if pays { leg.payer } else { leg.payee });
             let legs: Vec<_> = all.iter().map(|it| it.0).collect();
-            return if legs.is_empty() { Ok(None) } else { self.ruling_on_legs(account, legs).await };
+            return if legs.is_empty() {
+                Ok(None)
+            } else {
+                self.ruling_on_legs(account, legs).await
+            };
         }
         let exchange = request.exchange_legs();
         if let [first, .., last] = exchange.as_slice() {

@@ -24,7 +24,11 @@ impl Client {
     ///
     /// # Errors
     /// [`StatementError`].
-    pub async fn balance_at(&self, account: AccountId, at: TimeMs) -> Result<Option<PastBalance>, StatementError> {
+    pub async fn balance_at(
+        &self,
+        account: AccountId,
+        at: TimeMs,
+    ) -> Result<Option<PastBalance>, StatementError> {
         let (asset, balance) = match account.class() {
             AccountClass::User => match self.customer_statement(account, at..at).await? {
                 Some(statement) => (statement.customer.value.asset, statement.closing),
@@ -40,7 +44,11 @@ impl Client {
         Ok(Some(PastBalance { asset, balance, debt: self.debt_at(account, at).await? }))
     }
 
-    async fn debt_at(&self, account: AccountId, at: TimeMs) -> Result<Option<Balance>, StatementError> {
+    async fn debt_at(
+        &self,
+        account: AccountId,
+        at: TimeMs,
+    ) -> Result<Option<Balance>, StatementError> {
         let mut found = self.credit_line(account).await?;
         while let Some(line) = found {
             let Some(written_off) = line.value.written_off_since(at) else { return Ok(None) };
@@ -59,7 +67,12 @@ impl Client {
     }
 
     /// Takes the loans and repayments since `at` out of `debt`.
-    async fn without_later_loans(&self, mut debt: Balance, line: &AsOf<CreditLine>, at: TimeMs) -> Result<Balance, StatementError> {
+    async fn without_later_loans(
+        &self,
+        mut debt: Balance,
+        line: &AsOf<CreditLine>,
+        at: TimeMs,
+    ) -> Result<Balance, StatementError> {
         let (account, mut has_earlier) = (line.value.account, false);
         for chain in self.chains_of(account) {
             let last = if chain == line.chain { line.height } else { BlockHeight::new(u64::MAX) };

@@ -114,7 +114,9 @@ mod tests {
     };
 
     use super::*;
-    use crate::history::archive::block::samples::{account, committed, payment, replica_with, stored_block, stored_block_of};
+    use crate::history::archive::block::samples::{
+        account, committed, payment, replica_with, stored_block, stored_block_of,
+    };
 
     fn id(number: u8) -> PaymentId {
         PaymentId::new(TimeMs::new(1), [number; 10])
@@ -154,11 +156,17 @@ mod tests {
 
     #[test]
     fn a_reader_gets_each_transaction_once_and_only_its_own_legs() {
-        let Payment { id, debit: payer, credit: shop, amount, asset, reference, .. } = payment(id(1));
+        let Payment { id, debit: payer, credit: shop, amount, asset, reference, .. } =
+            payment(id(1));
         let [driver, bank] = ["driver", "bank"].map(|name| account(AccountClass::Hf, name));
         let (label, funding) = ("fare".parse().unwrap(), Funding::Credit);
-        let legs = [(shop, driver), (payer, shop)]
-            .map(|(payer, payee)| TransactionLeg { label, payer, payee, amount, funding });
+        let legs = [(shop, driver), (payer, shop)].map(|(payer, payee)| TransactionLeg {
+            label,
+            payer,
+            payee,
+            amount,
+            funding,
+        });
         let terms = TransactionTerms { account: payer, legs: legs.to_vec(), reversal: None };
         let paid = terms.payments(id, asset, reference);
         let linked = |link: Link| Receipt::refused(OutcomeCode::Committed, link.to_detail());
@@ -182,13 +190,16 @@ mod tests {
             (Reader::Merchant(driver), None, &all[..1]),
         ] {
             let found = ask(transactions, &blocks, reader, &[5, 3, 5]);
-            let heads: Vec<_> = found.iter().map(|it| (it.id, it.account, it.is_complete)).collect();
+            let heads: Vec<_> =
+                found.iter().map(|it| (it.id, it.account, it.is_complete)).collect();
             assert_eq!(heads, [(id, account, shown.len() == all.len())]);
             let legs = found[0].legs.iter().map(|leg| (leg.position.index(), leg.role));
             assert_eq!(legs.collect::<Vec<_>>(), shown);
         }
         assert!(ask(transactions, &blocks, Reader::Unrestricted, &[0, 2, 6]).is_empty());
-        assert!(ask(transactions, &blocks, Reader::Institution(InstitutionId::MAX), &[1]).is_empty());
+        assert!(
+            ask(transactions, &blocks, Reader::Institution(InstitutionId::MAX), &[1]).is_empty()
+        );
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod orders;
 mod quotes;
 mod releases;
 mod reversals;
+mod strangers;
 mod transactions;
 
 use tributary_chain::compliance::ComplianceChange;

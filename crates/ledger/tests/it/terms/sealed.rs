@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use tributary_ledger::sealed::{Found, LogId, SealedError, SealedPage};
-use tributary_ledger::{IndexKey, InlineVerifier, KeyScope, Ledger, RestoreError, reversal_account};
+use tributary_ledger::{
+    IndexKey, InlineVerifier, KeyScope, Ledger, RestoreError, reversal_account,
+};
 use tributary_types::{Domain, Encode as _, TimeMs};
 
 use super::*;

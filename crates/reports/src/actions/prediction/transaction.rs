@@ -81,7 +81,8 @@ async fn refusal_of_legs(
         }
     }
     for some in legs.chunks(LEG_READS_MAX) {
-        let reads: Vec<_> = some.iter().map(|leg| refusal_of_parties(client, leg, checks)).collect();
+        let reads: Vec<_> =
+            some.iter().map(|leg| refusal_of_parties(client, leg, checks)).collect();
         if let Some(code) = try_join_all(reads).await?.into_iter().flatten().next() {
             return Ok(Some(code));
         }

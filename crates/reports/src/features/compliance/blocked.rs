@@ -154,9 +154,12 @@ mod tests {
             assert_eq!(blocked.available(Amount::new(90).into()), Balance::from(available));
             assert_eq!(blocked.is_nothing(), amount.is_zero());
         }
-        for (lines, debt) in [(Ok(vec![None]), Some("0")), (Err(AskError::Refused("old".into())), None)] {
+        for (lines, debt) in
+            [(Ok(vec![None]), Some("0")), (Err(AskError::Refused("old".into())), None)]
+        {
             let mut object = json!({});
-            Blocked::with_lines(vec![Restriction::default()], lines).unwrap()[0].add_to(&mut object);
+            Blocked::with_lines(vec![Restriction::default()], lines).unwrap()[0]
+                .add_to(&mut object);
             assert_eq!(object, json!({ "debt": debt }));
         }
     }

@@ -141,7 +141,8 @@ impl Source {
             let lacks_link = !self.are_linked
                 && Withdrawals::may_lack_link(&Subject::from(&movement.entry.payment), &texts);
             let role = roles.next().flatten();
-            let mut line = Line::with_other_end(&mut self.labels, movement, other_end, role).await?;
+            let mut line =
+                Line::with_other_end(&mut self.labels, movement, other_end, role).await?;
             line.texts = Texts { metadata: texts.metadata.filter(|_| with_metadata), ..texts };
             line.texts.is_missing |=
                 is_behind && is_hash || lacks_link || self.labels.lacks_names();

@@ -77,11 +77,7 @@ impl SentTexts {
             description: self.description.clone(),
             metadata: self.metadata.clone(),
         });
-        TextChanges {
-            references,
-            attachments: attachments.collect(),
-            executions: Vec::new(),
-        }
+        TextChanges { references, attachments: attachments.collect(), executions: Vec::new() }
     }
 
     pub fn after(&self, request: &Request, execution: Execution) -> TextChanges {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::Serialize;
 use tributary_client::compliance::NamedRule;
 use tributary_client::{
-    AccountId, AskError, ChainId, Client, Link, HistoryEntry, Payment, PaymentKind, Position, Receipt,
-    TimeMs,
+    AccountId, AskError, ChainId, Client, HistoryEntry, Link, Payment, PaymentKind, Position,
+    Receipt, TimeMs,
 };
 use tributary_reports::is_returned_leg;
 use tributary_reports::outcome::if_known;

@@ -161,7 +161,11 @@ impl Chain {
     }
 
     /// As [`Chain::check_payee`], for several legs to one payee.
-    pub(super) fn check_income(&mut self, legs: &[Payment], line: &'static str) -> Result<Passed, Refused> {
+    pub(super) fn check_income(
+        &mut self,
+        legs: &[Payment],
+        line: &'static str,
+    ) -> Result<Passed, Refused> {
         let (id, amount) = (legs[0].credit, sum_of(legs));
         let is_here = id.class() == AccountClass::User && self.elsewhere(id).is_none();
         let Some(account) = self.accounts.get(&id).filter(|_| is_here) else {
@@ -274,7 +278,12 @@ impl Chain {
     }
 
     /// `detail` is the sum of the request's fees.
-    pub(super) fn check_fee_max(&mut self, signed: SignedPayment<'_>, payer: AccountId, detail: u128) -> Result<(), Refused> {
+    pub(super) fn check_fee_max(
+        &mut self,
+        signed: SignedPayment<'_>,
+        payer: AccountId,
+        detail: u128,
+    ) -> Result<(), Refused> {
         let owner = self.accounts.get(&payer).and_then(|it| it.owner);
         let line = match signed.terms.and_then(|it| it.fee_max) {
             Some(most) => (detail > most.get()).then_some("policies: fee above the maximum"),

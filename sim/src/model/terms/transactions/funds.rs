@@ -39,13 +39,22 @@ impl Funds {
     }
 
     pub(super) fn loans_by_debtor(&self) -> impl Iterator<Item = &Payment> {
-        self.purses.iter().flat_map(|purse| self.loans.values().filter(move |it| it.credit == purse.id))
+        self.purses
+            .iter()
+            .flat_map(|purse| self.loans.values().filter(move |it| it.credit == purse.id))
     }
 
     fn purse(&mut self, id: AccountId) -> &mut Purse {
         let place = self.purses.iter().take_while(|it| it.id != id).count();
         if place == self.purses.len() {
-            self.purses.push(Purse { id, received: 0, paid: 0, borrowed: 0, need: 0, on_credit: true });
+            self.purses.push(Purse {
+                id,
+                received: 0,
+                paid: 0,
+                borrowed: 0,
+                need: 0,
+                on_credit: true,
+            });
         }
         &mut self.purses[place]
     }
@@ -53,13 +62,19 @@ impl Funds {
 
 impl Chain {
     /// A payer's fees are due with its last leg.
-    pub(super) fn find_funds(&mut self, id: PaymentId, legs: &[Leg], fees: &[Payment]) -> Result<Funds, Refused> {
+    pub(super) fn find_funds(
+        &mut self,
+        id: PaymentId,
+        legs: &[Leg],
+        fees: &[Payment],
+    ) -> Result<Funds, Refused> {
         let mut funds = Funds::default();
         for party in legs.iter().flat_map(|(leg, _)| [leg.debit, leg.credit]) {
             funds.purse(party);
         }
         for (place, &(leg, funding)) in legs.iter().enumerate() {
-            let is_last = legs[place + 1..].iter().all(|it| it.0.debit != leg.debit || is_held(it.1));
+            let is_last =
+                legs[place + 1..].iter().all(|it| it.0.debit != leg.debit || is_held(it.1));
             let own_fees = fees.iter().filter(|it| is_last && it.debit == leg.debit);
             let need = own_fees.chain([&leg]).map(|it| it.amount.get()).sum();
             if !is_held(funding)
@@ -69,9 +84,12 @@ impl Chain {
                     return Err(short);
                 }
                 let number = u16::try_from(legs.len() + funds.loans.len()).expect("legs are few");
-                let loan = self.cover_by_loan(funds.purse(leg.debit), id.leg(number), &leg).ok_or(short)?;
+                let loan = self
+                    .cover_by_loan(funds.purse(leg.debit), id.leg(number), &leg)
+                    .ok_or(short)?;
                 if !loan.amount.is_zero() {
-                    self.draw(funds.purse(loan.debit), loan.amount.get(), Funding::Balance).or(Err(short))?;
+                    self.draw(funds.purse(loan.debit), loan.amount.get(), Funding::Balance)
+                        .or(Err(short))?;
                     funds.loans.insert(place, loan);
                 }
             }
@@ -97,7 +115,12 @@ impl Chain {
     }
 
     /// Lends the payer of `leg` what it has drawn beyond its money.
-    fn cover_by_loan(&mut self, debtor: &mut Purse, id: PaymentId, leg: &Payment) -> Option<Payment> {
+    fn cover_by_loan(
+        &mut self,
+        debtor: &mut Purse,
+        id: PaymentId,
+        leg: &Payment,
+    ) -> Option<Payment> {
         let amount = debtor.paid.saturating_sub(self.own_money(leg.debit) + debtor.received);
         let loan = self.loan_for(id, leg.debit, amount, self.debt(leg.debit) + debtor.borrowed)?;
         debtor.received += amount;
@@ -111,7 +134,8 @@ impl Chain {
 
     /// Every account must have room for its income. All proxies that have too little make their claims.
     pub(super) fn check_purses(&mut self, funds: &Funds, fees: &[Payment]) -> Result<(), Refused> {
-        let mut income: BTreeMap<_, _> = funds.purses.iter().map(|it| (it.id, it.received)).collect();
+        let mut income: BTreeMap<_, _> =
+            funds.purses.iter().map(|it| (it.id, it.received)).collect();
         fees.iter().for_each(|fee| *income.entry(fee.credit).or_default() += fee.amount.get());
         if income.iter().any(|(id, sum)| self.holder(*id).is_some_and(|it| it.room < *sum)) {
             return Err(AmountOverflow.into());

@@ -12,9 +12,17 @@ use crate::model::terms::refunds::{Refunded, account_beside, is_in_tree, name_of
 
 impl Chain {
     /// Empty if the transaction is no reversal.
-    pub(super) fn sums_after_reversal(&mut self, terms: &TransactionTerms, legs: &[Leg]) -> Result<Vec<Refunded>, Refused> {
-        let Some(Reversal { anchor, originals }) = terms.reversal.as_deref() else { return Ok(Vec::new()) };
-        let is_beside = |it: &ReversedLeg| !it.receipt.replay && is_in_tree(&it.record, &it.receipt, &it.path, anchor);
+    pub(super) fn sums_after_reversal(
+        &mut self,
+        terms: &TransactionTerms,
+        legs: &[Leg],
+    ) -> Result<Vec<Refunded>, Refused> {
+        let Some(Reversal { anchor, originals }) = terms.reversal.as_deref() else {
+            return Ok(Vec::new());
+        };
+        let is_beside = |it: &ReversedLeg| {
+            !it.receipt.replay && is_in_tree(&it.record, &it.receipt, &it.path, anchor)
+        };
         if !self.is_proved(anchor) || !originals.iter().all(is_beside) {
             return Err(ProofInvalid.into());
         }
@@ -35,7 +43,12 @@ impl Chain {
             checked.push((leg, paid.ok_or(NotRefundable)?, original.refunded_before));
         }
         let sums = checked.into_iter().map(|(leg, paid, before)| {
-            self.add_to_sum(leg, (home_of_sum(&paid, routed), &paid), time_paid(&paid, anchor), before)
+            self.add_to_sum(
+                leg,
+                (home_of_sum(&paid, routed), &paid),
+                time_paid(&paid, anchor),
+                before,
+            )
         });
         sums.collect()
     }
@@ -46,7 +59,10 @@ fn reversible(record: &PaymentRecord, receipt: &Receipt) -> Option<Payment> {
     let payment = record.parse().ok().filter(|_| receipt.code == Committed)?;
     match (payment.kind, receipt.link()) {
         (PaymentKind::Redeem, _) | (PaymentKind::Refund, Some(_)) => None,
-        (_, None | Some(Link::CaptureOf(_) | Link::LegOf(_) | Link::FeeOf(_) | Link::PartOf(_))) => Some(payment),
+        (
+            _,
+            None | Some(Link::CaptureOf(_) | Link::LegOf(_) | Link::FeeOf(_) | Link::PartOf(_)),
+        ) => Some(payment),
         _ => None,
     }
 }

@@ -108,7 +108,9 @@ impl TransactionPermit {
                 if !loan.amount.is_zero() {
                     let posting = self.posting(chain, core, &loan, None).ok();
                     let posting = posting.filter(|_| core.may_lend(&loan)).ok_or(short)?;
-                    self.purses[posting.payer].check_free(core, loan.amount.get()).or(Err(short))?;
+                    self.purses[posting.payer]
+                        .check_free(core, loan.amount.get())
+                        .or(Err(short))?;
                     self.apply(&posting, loan.amount.get());
                     self.purses[leg.payer].borrowed += loan.amount.get();
                     self.postings.insert(place, posting);

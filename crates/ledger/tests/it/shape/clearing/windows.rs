@@ -295,7 +295,8 @@ fn a_leg_on_a_hold_waits_during_a_pause_and_other_legs_need_headroom_together() 
     assert_eq!(it.step(AgentStep::Reconciled((epoch, 0))), Committed);
     assert_eq!(it.standing(BANK), (0, 700));
     assert_eq!(it.world.send_as(OTHER, ONE, &payment, &Some(terms)).code, Committed);
-    for (second, code, standing) in [(301, NoHeadroom, (-300, 700)), (300, Committed, (-1_000, 0))] {
+    for (second, code, standing) in [(301, NoHeadroom, (-300, 700)), (300, Committed, (-1_000, 0))]
+    {
         let legs = [400, second].map(|minor| leg(ann, cafe, minor));
         let (payment, terms) = it.world.request(transaction(ann, &legs));
         assert_eq!((it.send(ONE, &payment, &Some(terms)), it.standing(BANK)), (code, standing));

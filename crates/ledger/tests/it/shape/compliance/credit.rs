@@ -209,3 +209,20 @@ fn keys_sums_and_lines_move_and_no_held_money_is_collected_on_the_way() {
     assert_eq!(it.reverse(ann, &top_up, 40).code, Committed);
     assert_eq!((it.at_rest([ann]), it.owes(ann)), ([460], 0));
 }
+
+#[test]
+fn a_claim_above_the_limit_stops_no_smaller_one() {
+    let (mut it, [ann, dan, ..]) = platform();
+    it.allow_credit(dan, 80);
+    let codes = [81, 80].map(|minor| it.transact(ann, &[on_credit(dan, ann, minor)]));
+    assert_eq!((codes, it.owes(dan)), ([FloatTooLow, Committed], 80));
+}
+
+#[test]
+fn a_proxy_needs_no_claims_once_its_grant_on_credit_is_spent() {
+    let (mut it, [ann, _, _, fund]) = platform();
+    assert_eq!(it.transact(ann, &[on_credit(fund, ann, 20)]), Committed);
+    it.world.settle();
+    let both = [leg(ann, fund, 5), leg(fund, ann, 5)].map(|only| transaction(ann, &[only]));
+    assert_eq!(it.world.transact_all(ONE, &both), [Committed; 2]);
+}

@@ -40,7 +40,13 @@ fn with_escrow() -> (Wallets, Payment) {
     (it, held)
 }
 
-fn sign(it: &Wallets, sender: InstitutionId, payment: &Payment, terms: Terms, keys: &[u8]) -> Terms {
+fn sign(
+    it: &Wallets,
+    sender: InstitutionId,
+    payment: &Payment,
+    terms: Terms,
+    keys: &[u8],
+) -> Terms {
     let (cluster, expires) = (it.world.genesis.hash(), it.world.now.plus_ms(VALID_MS));
     let message = approval_message(&cluster, sender, &payment.into(), &terms, expires);
     let approval = JointSignature { expires, signatures: signatures(keys, &message) };
@@ -61,7 +67,9 @@ fn a_bad_approval_leaves_id_and_key_free_and_a_good_one_counts_once() {
         let terms = Terms { document, ..capture(&held, "a") };
         assert_eq!(decide(&mut it, OTHER, 30, terms), ApprovalMissing);
     }
-    for (terms, minor, done) in [(capture(&held, "a"), 30, Committed), (void(&held, "b"), 100, Voided)] {
+    for (terms, minor, done) in
+        [(capture(&held, "a"), 30, Committed), (void(&held, "b"), 100, Voided)]
+    {
         let payment = it.payment(it.ann, it.cafe, minor);
         let expired = sign(&it, OTHER, &payment, terms.clone(), &[1, 2]);
         it.world.advance(VALID_MS);

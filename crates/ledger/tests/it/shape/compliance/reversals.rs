@@ -8,7 +8,12 @@ use super::*;
 use crate::harness::transactions::{leg, on_credit, reversal, transaction};
 
 impl Wallets {
-    pub(super) fn reverse(&mut self, account: AccountId, paid: &ProvedPayment, minor: u128) -> Receipt {
+    pub(super) fn reverse(
+        &mut self,
+        account: AccountId,
+        paid: &ProvedPayment,
+        minor: u128,
+    ) -> Receipt {
         self.transact_with(reversal(account, paid, &[(paid, minor)]), None)
     }
 }
