@@ -31,6 +31,7 @@ impl Chain {
             let is_same = (it.debit, it.credit, it.amount) == (debit, credit, amount);
             (it.kind, it.asset) == (PaymentKind::Redeem, payment.asset)
                 && proof.receipt.code == OutcomeCode::Committed
+                && !matches!(proof.receipt.link(), Some(Link::ReversalIn(_)))
                 && (is_same && proof.receipt.link().is_none()
                     || may_return && (it.debit, it.credit) == (credit, debit))
         });

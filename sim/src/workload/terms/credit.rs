@@ -25,7 +25,7 @@ const WRONG_SENDER: Chance = Chance::percent(4);
 impl Workload {
     /// The lender is opened and gets money first. A merchant gives up its float.
     pub(super) fn set_credit(&mut self, context: &mut Context) -> Option<Order> {
-        let account = self.some_party().filter(|it| has_version_9(*it, context))?;
+        let account = self.mostly_open_party(context).filter(|it| has_version_9(*it, context))?;
         let (hf, is_wrong) = (context.cluster.hf, self.prng.happens(WRONG_LENDER));
         let fits = |it: AccountId| {
             it != account && it.has_sponsor_of(account) && asset_of(it) == asset_of(account)
@@ -60,9 +60,10 @@ impl Workload {
         let found = ledger_of(payer, context).and_then(|it| it.account(&payer));
         let balance = found.map_or(0, |it| it.credits.get().saturating_sub(it.debits.get()));
         let (asset, near) =
-            (asset_of(payer), if payer.is_user() { payer } else { self.some_party()? });
+            (asset_of(payer), if payer.is_user() { payer } else { self.mostly_open_party(context)? });
         let parties = self.parties_beside(near, asset, context);
-        let payee = self.one_of(&parties, |it| it != payer)?;
+        let customer = self.one_of(&parties, |it| it.is_user() && !payer.is_user());
+        let payee = customer.or_else(|| self.one_of(&parties, |it| it != payer))?;
         let most = if payer.is_user() { LIMIT_PENCE_MAX / 4 } else { LIMIT_PENCE_MAX };
         let funding = if self.prng.below(8) == 0 { Funding::Balance } else { Funding::Credit };
         let mut legs = Vec::new();

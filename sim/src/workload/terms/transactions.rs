@@ -1,5 +1,6 @@
 //! Transactions on both kinds of chain, and reversals of their legs and of plain payments.
 
+use tributary_chain::AccountStatus;
 use tributary_chain::terms::{
     Funding, Purpose, Reversal, ReversedLeg, TRANSACTION_LEGS_MAX, Terms, TransactionLeg,
     TransactionTerms,
@@ -45,7 +46,7 @@ impl Workload {
         let hold = if self.prng.below(3) == 0 { self.some_hold(context) } else { None };
         let (account, sender, asset) = match hold {
             Some(hold) => (hold.debit, hold.credit, hold.asset),
-            None => self.some_party().map(|it| (it, it, asset_of(it)))?,
+            None => self.mostly_open_party(context).map(|it| (it, it, asset_of(it)))?,
         };
         let parties = self.parties_beside(account, asset, context);
         let is_longest = self.prng.happens(LONGEST);
@@ -194,7 +195,7 @@ impl Workload {
     }
 
     /// Mostly a customer, else a merchant.
-    pub(super) fn some_party(&mut self) -> Option<AccountId> {
+    fn some_party(&mut self) -> Option<AccountId> {
         if self.prng.below(4) == 0 {
             return self.directory.some_merchant(&mut self.prng).map(|(account, _)| account);
         }
@@ -202,19 +203,21 @@ impl Workload {
         self.directory.some_user(chain, &mut self.prng)
     }
 
-    /// The merchants with this asset, and such customers in the slot of a customer.
+    pub(super) fn mostly_open_party(&mut self, context: &Context) -> Option<AccountId> {
+        self.some_party().filter(|it| is_open(*it, context)).or_else(|| self.some_party())
+    }
+
+    /// The open merchants with this asset, and such customers in the slot of a customer.
     pub(super) fn parties_beside(
         &self,
         account: AccountId,
         asset: AssetId,
         context: &Context,
     ) -> Vec<AccountId> {
-        let hf = context.checks.ledger(context.cluster.hf);
-        let merchants =
-            every_merchant().filter(|it| hf.is_some_and(|hf| hf.merchant(it).is_some()));
         let users = self.directory.users().map(|(.., user)| user);
         let users = users.filter(|it| account.is_user() && it.slot() == account.slot());
-        merchants.chain(users).filter(|it| asset_of(*it) == asset).collect()
+        let all = every_merchant().chain(users);
+        all.filter(|it| asset_of(*it) == asset && is_open(*it, context)).collect()
     }
 
     pub(super) fn one_of(
@@ -245,6 +248,16 @@ pub(crate) fn has_version_9(account: AccountId, context: &Context) -> bool {
     context.scenario.passes_third_release()
         && has_it(route_account(account, &context.cluster.genesis.routes))
         && ledger_of(account, context).is_none_or(|it| has_it(it.chain()))
+}
+
+fn is_open(id: AccountId, context: &Context) -> bool {
+    let status = match id.is_user() {
+        true => ledger_of(id, context).and_then(|it| Some(it.account(&id)?.status)),
+        false => {
+            context.checks.ledger(context.cluster.hf).and_then(|it| Some(it.merchant(&id)?.status))
+        }
+    };
+    status == Some(AccountStatus::Open)
 }
 
 fn is_part(payment: &ArchivedPayment) -> bool {
