@@ -204,7 +204,7 @@ fn keys_sums_and_lines_move_and_no_held_money_is_collected_on_the_way() {
     assert_eq!(it.world.ledger(TWO).credit_line(bob), Some(closed));
     let again = it.transact_with(ride, keyed("ride"));
     assert_eq!((again.code, again.replay), (Committed, true));
-    assert_eq!(it.pay(it.world.issuer(TWO), ann, 200), Committed);
+    assert_eq!(it.pay(it.world.issuer(ONE), ann, 200), Committed);
     assert_eq!(said(it.reverse(ann, &top_up, 41)), (RefundExceedsPayment, 40));
     assert_eq!(it.reverse(ann, &top_up, 40).code, Committed);
     assert_eq!((it.at_rest([ann]), it.owes(ann)), ([460], 0));
