@@ -2,7 +2,7 @@
 //! sender acts for every payer without a hold.
 
 use tributary_chain::terms::{Funding, Purpose};
-use tributary_types::Link;
+use tributary_types::{Link, OutcomeCode};
 
 use super::Outcome;
 use crate::model::Authority;
@@ -23,7 +23,7 @@ pub(super) fn executed(
         }
         let Some(terms) = outcome.purpose().and_then(Purpose::transaction) else { continue };
         if !outcome.is_paid() {
-            tally.count("transaction: refused");
+            tally.count(line_of_refusal(outcome.receipt.code));
             continue;
         }
         let account = terms.account;
@@ -49,4 +49,15 @@ pub(super) fn executed(
     ordered.sort_unstable();
     booked.sort_unstable();
     if ordered == booked { Ok(()) } else { Err(format!("legs {ordered:?}, booked are {booked:?}")) }
+}
+
+const fn line_of_refusal(code: OutcomeCode) -> &'static str {
+    match code {
+        OutcomeCode::InsufficientFunds => "transaction: refused, no money",
+        OutcomeCode::FloatTooLow => "transaction: refused, no float",
+        OutcomeCode::HoldNotOpen => "transaction: refused, no hold",
+        OutcomeCode::NotRefundable => "transaction: refused, not reversible",
+        OutcomeCode::RefundExceedsPayment => "transaction: refused, reversed already",
+        _ => "transaction: refused",
+    }
 }
