@@ -98,9 +98,8 @@ impl Ledger {
             hf.announce_postponed(&mut self.core);
             hf.serve_claims(&mut self.core, &mut block);
         }
-        let signature_results = self.verify(body, verifier, verify_batches);
-        for ((batch, prepared), results) in body.batches.iter().zip(batches).zip(&signature_results)
-        {
+        let verified = self.verify(body, verifier, verify_batches);
+        for ((batch, prepared), results) in body.batches.iter().zip(batches).zip(&verified) {
             self.run_batch(&mut block, batch, prepared, results, verifier);
         }
         self.chain_state.collect_debts(&mut self.core, &mut block);

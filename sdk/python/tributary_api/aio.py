@@ -37,6 +37,35 @@ class AsyncClient(AsyncCalls):
     async def split(self, key: str, split: m.NewSplit) -> m.Split:
         return cast(m.Split, await self._send(target("POST /v1/splits"), split, checked_key(key)))
 
+    async def transact(self, key: str, transaction: m.NewTransaction) -> m.Transaction:
+        """Books all legs in their order, or none."""
+        request = target("POST /v1/transactions")
+        return cast(m.Transaction, await self._send(request, transaction, checked_key(key)))
+
+    async def reverse(
+        self,
+        key: str,
+        transaction_id: str,
+        reversal: m.NewReversal | None = None,
+        query: m.CreateReversalQuery | None = None,
+    ) -> m.Transaction:
+        """Without `legs`, the rest of every leg. Use another key than the transaction's."""
+        request = target("POST /v1/transactions/{id}/reversals", transaction_id, query)
+        return cast(m.Transaction, await self._send(request, reversal or {}, checked_key(key)))
+
+    async def get_transaction(
+        self, transaction_id: str, query: m.GetTransactionQuery | None = None
+    ) -> m.Transaction:
+        request = target("GET /v1/transactions/{id}", transaction_id, query)
+        return cast(m.Transaction, await self._send(request))
+
+    async def set_credit_line(self, line: m.NewCreditLine) -> m.CreditLine:
+        return cast(m.CreditLine, await self._send(target("POST /v1/credit-lines"), line))
+
+    async def write_off(self, write_off: m.NewWriteOff) -> m.CreditLine:
+        """It needs no key: with the same `written_off_before`, it takes effect once."""
+        return cast(m.CreditLine, await self._send(target("POST /v1/credit-lines/write-offs"), write_off))
+
     async def hold(self, key: str, hold: m.NewHold) -> m.Payment:
         """The money is reserved, not paid. After a repetition, read `is_open`."""
         return await self._move(target("POST /v1/holds"), key, hold)
@@ -46,9 +75,15 @@ class AsyncClient(AsyncCalls):
     ) -> m.Payment:
         return await self._move(target("POST /v1/holds/{id}/captures", hold_id, query), key, capture)
 
-    async def void(self, key: str, hold_id: str, query: m.VoidHoldQuery | None = None) -> m.Payment:
+    async def void(
+        self,
+        key: str,
+        hold_id: str,
+        query: m.VoidHoldQuery | None = None,
+        void: m.NewVoid | None = None,
+    ) -> m.Payment:
         """`released` is what the hold had left. `amount` is the hold's full amount."""
-        return await self._move(target("POST /v1/holds/{id}/void", hold_id, query), key, {})
+        return await self._move(target("POST /v1/holds/{id}/void", hold_id, query), key, void or {})
 
     async def dry_run(self, key: str, payment: m.NewPayment) -> m.DryRun:
         """Moves nothing, and leaves the key unused."""
@@ -62,6 +97,32 @@ class AsyncClient(AsyncCalls):
 
     async def dry_run_refund(self, key: str, refund: m.NewRefund) -> m.DryRun:
         return await self._dry_run("POST /v1/dry-runs/refunds", key, refund)
+
+    async def dry_run_capture(
+        self, key: str, hold_id: str, capture: m.NewCapture, query: m.CaptureHoldQuery | None = None
+    ) -> m.DryRun:
+        """Gives the hash that an escrow's keys sign. So does `dry_run_void`."""
+        request = target("POST /v1/dry-runs/holds/{id}/captures", hold_id, query)
+        return cast(m.DryRun, await self._send(request, capture, checked_key(key)))
+
+    async def dry_run_void(
+        self, key: str, hold_id: str, query: m.VoidHoldQuery | None = None
+    ) -> m.DryRun:
+        request = target("POST /v1/dry-runs/holds/{id}/void", hold_id, query)
+        return cast(m.DryRun, await self._send(request, {}, checked_key(key)))
+
+    async def dry_run_transaction(self, key: str, transaction: m.NewTransaction) -> m.DryRun:
+        return await self._dry_run("POST /v1/dry-runs/transactions", key, transaction)
+
+    async def dry_run_reversal(
+        self,
+        key: str,
+        transaction_id: str,
+        reversal: m.NewReversal | None = None,
+        query: m.CreateReversalQuery | None = None,
+    ) -> m.DryRun:
+        request = target("POST /v1/dry-runs/transactions/{id}/reversals", transaction_id, query)
+        return cast(m.DryRun, await self._send(request, reversal or {}, checked_key(key)))
 
     async def rates(self, query: m.ListRatesQuery | None = None) -> m.RateList:
         """What dealers publish. Only a quote binds them."""
@@ -136,6 +197,20 @@ class AsyncClient(AsyncCalls):
     async def statement(self, merchant: str, query: m.GetStatementQuery | None = None) -> bytes:
         """The whole file."""
         return await self._file(target("GET /v1/merchants/{merchant}/statement", merchant, query))
+
+    async def get_customer_balance(
+        self, customer: str, query: m.GetCustomerBalanceQuery
+    ) -> m.PastBalance:
+        """Balance and debt at a past time."""
+        request = target("GET /v1/customers/{customer}/balance", customer, query)
+        return cast(m.PastBalance, await self._send(request))
+
+    async def get_merchant_balance(
+        self, merchant: str, query: m.GetMerchantBalanceQuery
+    ) -> m.PastBalance:
+        """Balance and debt at a past time."""
+        request = target("GET /v1/merchants/{merchant}/balance", merchant, query)
+        return cast(m.PastBalance, await self._send(request))
 
     async def refund_split(
         self,

@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max"])
+AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max", "debt", "limit", "written_off", "written_off_before"])
 
 AccountTexts = TypedDict("AccountTexts", {
     "description": NotRequired['str | None'],
@@ -107,6 +107,12 @@ BatchResults = TypedDict("BatchResults", {
     "results": 'list[BatchResult]',
 })
 
+ChosenLeg = TypedDict("ChosenLeg", {
+    "amount": NotRequired['int'],
+    "label": NotRequired['str | None'],
+    "leg": NotRequired['str | None'],
+})
+
 ClearingDetails = TypedDict("ClearingDetails", {
     "cover": NotRequired['int | None'],
     "currency": 'str',
@@ -151,8 +157,17 @@ ConfirmedWire = TypedDict("ConfirmedWire", {
     "wire": 'Wire',
 })
 
+CreditLine = TypedDict("CreditLine", {
+    "debt": 'int',
+    "lender": 'str',
+    "limit": 'int',
+    "written_off": 'int',
+})
+
 Customer = TypedDict("Customer", {
     "blocked_amount": NotRequired['int | None'],
+    "credit_line": NotRequired['CreditLine'],
+    "debt": NotRequired['int | None'],
     "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -335,6 +350,8 @@ Hold = TypedDict("Hold", {
     "captured": NotRequired['int | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "escrow": NotRequired['HoldEscrow'],
+    "escrow_missing": NotRequired['bool | None'],
     "fees": NotRequired['list[Fee] | None'],
     "fees_missing": NotRequired['bool | None'],
     "id": 'str',
@@ -354,6 +371,12 @@ Hold = TypedDict("Hold", {
     "texts_erased": NotRequired['bool | None'],
     "texts_missing": NotRequired['bool | None'],
     "until": 'str',
+})
+
+HoldEscrow = TypedDict("HoldEscrow", {
+    "document": NotRequired['str | None'],
+    "keys": 'list[str]',
+    "threshold": 'int',
 })
 
 HoldList = TypedDict("HoldList", {
@@ -421,6 +444,8 @@ LiftedOrder = TypedDict("LiftedOrder", {
 
 ListedCustomer = TypedDict("ListedCustomer", {
     "blocked_amount": NotRequired['int | None'],
+    "credit_line": NotRequired['CreditLine'],
+    "debt": NotRequired['int | None'],
     "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -446,6 +471,8 @@ ListedParty = TypedDict("ListedParty", {
 
 Merchant = TypedDict("Merchant", {
     "blocked_amount": NotRequired['int | None'],
+    "credit_line": NotRequired['CreditLine'],
+    "debt": NotRequired['int | None'],
     "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -530,6 +557,7 @@ NewAlertDecision = TypedDict("NewAlertDecision", {
 
 NewCapture = TypedDict("NewCapture", {
     "amount": 'int',
+    "approval": NotRequired['PaymentSignatures | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
@@ -543,7 +571,15 @@ NewClosing = TypedDict("NewClosing", {
     "number": 'int',
 })
 
+NewCreditLine = TypedDict("NewCreditLine", {
+    "account": 'TypedAccount',
+    "currency": 'str',
+    "lender": 'str',
+    "limit": 'int',
+})
+
 NewCustomer = TypedDict("NewCustomer", {
+    "beside": NotRequired['str | None'],
     "currency": 'str',
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -585,6 +621,7 @@ NewHold = TypedDict("NewHold", {
     "currency": 'str',
     "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
+    "escrow": NotRequired['HoldEscrow | None'],
     "fee_max": NotRequired['int | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
@@ -725,6 +762,19 @@ NewReplay = TypedDict("NewReplay", {
     "from": NotRequired['str | None'],
 })
 
+NewReversal = TypedDict("NewReversal", {
+    "approval": NotRequired['PaymentSignatures | None'],
+    "credit": NotRequired['bool | None'],
+    "description": NotRequired['str | None'],
+    "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
+    "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
+    "legs": NotRequired['list[ChosenLeg]'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "owner_signature": NotRequired['str | None'],
+})
+
 NewRotation = TypedDict("NewRotation", {
     "overlap_seconds": NotRequired['int | None'],
 })
@@ -754,7 +804,32 @@ NewSplit = TypedDict("NewSplit", {
     "reference": NotRequired['str | None'],
 })
 
+NewTransaction = TypedDict("NewTransaction", {
+    "account": 'TypedAccount',
+    "approval": NotRequired['PaymentSignatures | None'],
+    "currency": 'str',
+    "description": NotRequired['str | None'],
+    "document": NotRequired['str | None'],
+    "fee_max": NotRequired['int | None'],
+    "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
+    "legs": 'list[NewTransactionLeg]',
+    "metadata": NotRequired['dict[str, str] | None'],
+    "owner_signature": NotRequired['str | None'],
+    "reference": NotRequired['str | None'],
+})
+
+NewTransactionLeg = TypedDict("NewTransactionLeg", {
+    "amount": 'int',
+    "credit": NotRequired['bool | None'],
+    "hold": NotRequired['str | None'],
+    "label": 'str',
+    "payee": 'TypedAccount',
+    "payer": 'TypedAccount',
+})
+
 NewVoid = TypedDict("NewVoid", {
+    "approval": NotRequired['PaymentSignatures | None'],
     "id": NotRequired['str | None'],
 })
 
@@ -787,6 +862,13 @@ NewWithdrawal = TypedDict("NewWithdrawal", {
     "reference": NotRequired['str | None'],
 })
 
+NewWriteOff = TypedDict("NewWriteOff", {
+    "account": 'TypedAccount',
+    "amount": 'int',
+    "currency": 'str',
+    "written_off_before": 'int',
+})
+
 OpenReset = TypedDict("OpenReset", {
     "allowed_from_ms": 'int',
     "document": 'str',
@@ -795,6 +877,8 @@ OpenReset = TypedDict("OpenReset", {
 
 Opened = TypedDict("Opened", {
     "blocked_amount": NotRequired['int | None'],
+    "credit_line": NotRequired['CreditLine'],
+    "debt": NotRequired['int | None'],
     "is_blocked": NotRequired['bool | None'],
     "description": NotRequired['str | None'],
     "display_name": NotRequired['str | None'],
@@ -841,6 +925,14 @@ PartyDetails = TypedDict("PartyDetails", {
     "name": NotRequired['str | None'],
 })
 
+PastBalance = TypedDict("PastBalance", {
+    "account": 'str',
+    "at": 'str',
+    "balance": 'int',
+    "currency": 'str',
+    "debt": 'int | None',
+})
+
 PayeeCheck = TypedDict("PayeeCheck", {
     "account": NotRequired['str | None'],
     "currency": NotRequired['str | None'],
@@ -858,6 +950,8 @@ Payment = TypedDict("Payment", {
     "code": 'str',
     "currency": 'str',
     "description": NotRequired['str | None'],
+    "escrow": NotRequired['HoldEscrow'],
+    "escrow_missing": NotRequired['bool | None'],
     "exchange_of": NotRequired['str | None'],
     "fee_of": NotRequired['str | None'],
     "fees": NotRequired['list[Fee] | None'],
@@ -866,6 +960,7 @@ Payment = TypedDict("Payment", {
     "is_foreign": NotRequired['bool | None'],
     "is_open": NotRequired['bool | None'],
     "kind": 'str',
+    "label": NotRequired['str | None'],
     "leg_of": NotRequired['str | None'],
     "metadata": NotRequired['dict[str, str] | None'],
     "movement": 'str',
@@ -882,6 +977,8 @@ Payment = TypedDict("Payment", {
     "released": NotRequired['int | None'],
     "remaining": NotRequired['int | None'],
     "replayed": NotRequired['bool | None'],
+    "reversal_of": NotRequired['str | None'],
+    "role": NotRequired['str | None'],
     "rule": NotRequired['PolicyRule'],
     "seized_by": NotRequired['str | None'],
     "state": NotRequired['str | None'],
@@ -889,6 +986,7 @@ Payment = TypedDict("Payment", {
     "texts_erased": NotRequired['bool | None'],
     "texts_missing": NotRequired['bool | None'],
     "time": NotRequired['str | None'],
+    "transaction": NotRequired['str | None'],
     "until": NotRequired['str | None'],
     "url": NotRequired['str | None'],
     "void_of": NotRequired['str | None'],
@@ -1215,6 +1313,8 @@ Status: TypeAlias = 'Literal["committed", "pending", "refused", "held", "voided"
 
 StatusOfAccount = TypedDict("StatusOfAccount", {
     "blocked_amount": NotRequired['int | None'],
+    "credit_line": NotRequired['CreditLine'],
+    "debt": NotRequired['int | None'],
     "is_blocked": NotRequired['bool | None'],
     "id": 'str',
     "status": 'str',
@@ -1233,6 +1333,23 @@ TagChange = TypedDict("TagChange", {
     "add": NotRequired['list[str]'],
     "evidence": NotRequired['str | None'],
     "remove": NotRequired['list[str]'],
+})
+
+Transaction = TypedDict("Transaction", {
+    "account": NotRequired['str | None'],
+    "currency": 'str',
+    "fees": 'list[Payment]',
+    "id": 'str',
+    "is_complete": 'bool',
+    "legs": 'list[Payment]',
+    "loans": 'list[Payment]',
+    "replayed": NotRequired['bool | None'],
+    "time": 'str',
+})
+
+TypedAccount = TypedDict("TypedAccount", {
+    "customer": NotRequired['str | None'],
+    "merchant": NotRequired['str | None'],
 })
 
 Webhook = TypedDict("Webhook", {
@@ -1358,11 +1475,29 @@ ListCustomersQuery = TypedDict("ListCustomersQuery", {
     "cursor": NotRequired['str'],
 })
 
+GetCustomerBalanceQuery = TypedDict("GetCustomerBalanceQuery", {
+    "at": 'str',
+    "time_zone": NotRequired['str'],
+})
+
 GetCustomerStatementQuery = TypedDict("GetCustomerStatementQuery", {
     "from": NotRequired['str'],
     "to": NotRequired['str'],
     "time_zone": NotRequired['str'],
     "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
+})
+
+DryRunCaptureQuery = TypedDict("DryRunCaptureQuery", {
+    "customer": NotRequired['str'],
+})
+
+DryRunVoidQuery = TypedDict("DryRunVoidQuery", {
+    "customer": NotRequired['str'],
+})
+
+DryRunReversalQuery = TypedDict("DryRunReversalQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
 ListEventsQuery = TypedDict("ListEventsQuery", {
@@ -1427,6 +1562,11 @@ ListMerchantsQuery = TypedDict("ListMerchantsQuery", {
     "metadata": NotRequired['str'],
     "limit": NotRequired['int'],
     "cursor": NotRequired['int'],
+})
+
+GetMerchantBalanceQuery = TypedDict("GetMerchantBalanceQuery", {
+    "at": 'str',
+    "time_zone": NotRequired['str'],
 })
 
 ListMerchantKeysQuery = TypedDict("ListMerchantKeysQuery", {
@@ -1524,6 +1664,16 @@ RefundSplitQuery = TypedDict("RefundSplitQuery", {
     "customer": NotRequired['str'],
 })
 
+GetTransactionQuery = TypedDict("GetTransactionQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
+CreateReversalQuery = TypedDict("CreateReversalQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
 ListWebhooksQuery = TypedDict("ListWebhooksQuery", {
     "created_by": NotRequired['str'],
 })
@@ -1564,4 +1714,4 @@ ReturnWithdrawalQuery = TypedDict("ReturnWithdrawalQuery", {
     "unsent": NotRequired['bool'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/exchanges", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "POST /v1/exchanges", "GET /v1/exchanges/{id}", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "DELETE /v1/merchants/{merchant}/payment-texts", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/quotes", "GET /v1/rates", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'
+Route: TypeAlias = 'Literal["GET /v1/alerts", "GET /v1/alerts/{id}", "POST /v1/alerts/{id}/decisions", "GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "POST /v1/credit-lines", "POST /v1/credit-lines/write-offs", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "GET /v1/customers/{customer}/balance", "POST /v1/customers/{customer}/close", "GET /v1/customers/{customer}/compliance", "POST /v1/customers/{customer}/freeze", "PUT /v1/customers/{customer}/level", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "POST /v1/customers/{customer}/tags", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/exchanges", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/holds/{id}/captures", "POST /v1/dry-runs/holds/{id}/void", "POST /v1/dry-runs/orders", "POST /v1/dry-runs/refunds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/transactions", "POST /v1/dry-runs/transactions/{id}/reversals", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "POST /v1/exchanges", "GET /v1/exchanges/{id}", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "POST /v1/iso20022", "GET /v1/iso20022/inbox", "DELETE /v1/iso20022/inbox/{id}", "GET /v1/iso20022/transfers/{uetr}", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/balance", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "DELETE /v1/merchants/{merchant}/payment-texts", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "POST /v1/messages", "GET /v1/orders", "POST /v1/orders", "GET /v1/orders/{operation}/proof", "POST /v1/payee-checks", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/policies", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/policies", "POST /v1/policies", "DELETE /v1/policies/{name}/release", "PUT /v1/policies/{name}/release", "GET /v1/policies/{name}/releases", "GET /v1/policies/{name}/versions", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/quotes", "GET /v1/rates", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "GET /v1/screening-hits", "GET /v1/screening-hits/{id}", "POST /v1/screening-hits/{id}/decisions", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "POST /v1/transactions", "GET /v1/transactions/{id}", "POST /v1/transactions/{id}/reversals", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

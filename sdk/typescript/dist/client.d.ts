@@ -19,16 +19,29 @@ export declare class Client {
     /** Without `amount` and `currency`, the rest. Of a split, one leg: see `other_legs`. */
     refund(key: string, refund: m.NewRefund): Promise<m.Payment>;
     split(key: string, split: m.NewSplit): Promise<m.Split>;
+    /** Books all legs in their order, or none. */
+    transact(key: string, transaction: m.NewTransaction): Promise<m.Transaction>;
+    /** Without `legs`, the rest of every leg. Use another key than the transaction's. */
+    reverse(key: string, id: string, reversal?: m.NewReversal, query?: m.CreateReversalQuery): Promise<m.Transaction>;
+    getTransaction(id: string, query?: m.GetTransactionQuery): Promise<m.Transaction>;
+    setCreditLine(line: m.NewCreditLine): Promise<m.CreditLine>;
+    /** It needs no key: with the same `written_off_before`, it takes effect once. */
+    writeOff(writeOff: m.NewWriteOff): Promise<m.CreditLine>;
     /** The money is reserved, not paid. After a repetition, read `is_open`. */
     hold(key: string, hold: m.NewHold): Promise<m.Payment>;
     capture(key: string, holdId: string, capture: m.NewCapture, query?: m.CaptureHoldQuery): Promise<m.Payment>;
     /** `released` is what the hold had left. `amount` is the hold's full amount. */
-    void(key: string, holdId: string, query?: m.VoidHoldQuery): Promise<m.Payment>;
+    void(key: string, holdId: string, query?: m.VoidHoldQuery, body?: m.NewVoid): Promise<m.Payment>;
     /** Moves nothing, and leaves the key unused. */
     dryRun(key: string, payment: m.NewPayment): Promise<m.DryRun>;
     dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
     dryRunSplit(key: string, split: m.NewSplit): Promise<m.DryRun>;
     dryRunRefund(key: string, refund: m.NewRefund): Promise<m.DryRun>;
+    /** Gives the hash that an escrow's keys sign. So does `dryRunVoid`. */
+    dryRunCapture(key: string, holdId: string, capture: m.NewCapture, query?: m.CaptureHoldQuery): Promise<m.DryRun>;
+    dryRunVoid(key: string, holdId: string, query?: m.VoidHoldQuery): Promise<m.DryRun>;
+    dryRunTransaction(key: string, transaction: m.NewTransaction): Promise<m.DryRun>;
+    dryRunReversal(key: string, id: string, reversal?: m.NewReversal, query?: m.CreateReversalQuery): Promise<m.DryRun>;
     /** What dealers publish. Only a quote binds them. */
     rates(query?: m.ListRatesQuery): Promise<m.RateList>;
     /** Moves and reserves nothing. Pay it with `exchange` before it `expires`. */
@@ -59,6 +72,10 @@ export declare class Client {
     merchants(query?: m.ListMerchantsQuery): AsyncGenerator<m.Merchant, void>;
     /** The whole file. */
     statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array>;
+    /** Balance and debt at a past time. */
+    getCustomerBalance(customer: string, query: m.GetCustomerBalanceQuery): Promise<m.PastBalance>;
+    /** Balance and debt at a past time. */
+    getMerchantBalance(merchant: string, query: m.GetMerchantBalanceQuery): Promise<m.PastBalance>;
     /** What is left of all legs. It needs no key, and is not atomic: read `status`. */
     refundSplit(splitId: string, texts?: m.Annotation, query?: m.RefundSplitQuery): Promise<m.SplitRefund>;
     getSplit(splitId: string, query?: m.GetSplitQuery): Promise<m.Split>;

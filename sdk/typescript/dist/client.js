@@ -66,6 +66,24 @@ export class Client {
     async split(key, split) {
         return this.#keyed(target("POST /v1/splits"), key, split);
     }
+    /** Books all legs in their order, or none. */
+    async transact(key, transaction) {
+        return this.#keyed(target("POST /v1/transactions"), key, transaction);
+    }
+    /** Without `legs`, the rest of every leg. Use another key than the transaction's. */
+    async reverse(key, id, reversal = {}, query) {
+        return this.#keyed(target("POST /v1/transactions/{id}/reversals", id, query), key, reversal);
+    }
+    async getTransaction(id, query) {
+        return this.#send(target("GET /v1/transactions/{id}", id, query));
+    }
+    async setCreditLine(line) {
+        return this.#send({ ...target("POST /v1/credit-lines"), body: structuredClone(line) });
+    }
+    /** It needs no key: with the same `written_off_before`, it takes effect once. */
+    async writeOff(writeOff) {
+        return this.#send({ ...target("POST /v1/credit-lines/write-offs"), body: structuredClone(writeOff) });
+    }
     /** The money is reserved, not paid. After a repetition, read `is_open`. */
     async hold(key, hold) {
         return this.#move(target("POST /v1/holds"), key, hold);
@@ -74,8 +92,8 @@ export class Client {
         return this.#move(target("POST /v1/holds/{id}/captures", holdId, query), key, capture);
     }
     /** `released` is what the hold had left. `amount` is the hold's full amount. */
-    async void(key, holdId, query) {
-        return this.#move(target("POST /v1/holds/{id}/void", holdId, query), key, {});
+    async void(key, holdId, query, body = {}) {
+        return this.#move(target("POST /v1/holds/{id}/void", holdId, query), key, body);
     }
     /** Moves nothing, and leaves the key unused. */
     async dryRun(key, payment) {
@@ -89,6 +107,19 @@ export class Client {
     }
     async dryRunRefund(key, refund) {
         return this.#keyed(target("POST /v1/dry-runs/refunds"), key, refund);
+    }
+    /** Gives the hash that an escrow's keys sign. So does `dryRunVoid`. */
+    async dryRunCapture(key, holdId, capture, query) {
+        return this.#keyed(target("POST /v1/dry-runs/holds/{id}/captures", holdId, query), key, capture);
+    }
+    async dryRunVoid(key, holdId, query) {
+        return this.#keyed(target("POST /v1/dry-runs/holds/{id}/void", holdId, query), key, {});
+    }
+    async dryRunTransaction(key, transaction) {
+        return this.#keyed(target("POST /v1/dry-runs/transactions"), key, transaction);
+    }
+    async dryRunReversal(key, id, reversal = {}, query) {
+        return this.#keyed(target("POST /v1/dry-runs/transactions/{id}/reversals", id, query), key, reversal);
     }
     /** What dealers publish. Only a quote binds them. */
     async rates(query) {
@@ -164,6 +195,14 @@ export class Client {
     /** The whole file. */
     async statement(merchant, query) {
         return this.#file(target("GET /v1/merchants/{merchant}/statement", merchant, query));
+    }
+    /** Balance and debt at a past time. */
+    async getCustomerBalance(customer, query) {
+        return this.#send(target("GET /v1/customers/{customer}/balance", customer, query));
+    }
+    /** Balance and debt at a past time. */
+    async getMerchantBalance(merchant, query) {
+        return this.#send(target("GET /v1/merchants/{merchant}/balance", merchant, query));
     }
     /** What is left of all legs. It needs no key, and is not atomic: read `status`. */
     async refundSplit(splitId, texts = {}, query) {

@@ -86,6 +86,11 @@ export interface BatchResult {
 export interface BatchResults {
     results: Array<BatchResult>;
 }
+export interface ChosenLeg {
+    amount?: bigint;
+    label?: string | null;
+    leg?: string | null;
+}
 export interface ClearingDetails {
     cover?: bigint | null;
     currency: string;
@@ -124,8 +129,16 @@ export interface ConfirmedWire {
     replayed: boolean;
     wire: Wire;
 }
+export interface CreditLine {
+    debt: bigint;
+    lender: string;
+    limit: bigint;
+    written_off: bigint;
+}
 export interface Customer {
     blocked_amount?: bigint | null;
+    credit_line?: CreditLine;
+    debt?: bigint | null;
     is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
@@ -287,6 +300,8 @@ export interface Hold {
     captured?: bigint | null;
     currency: string;
     description?: string | null;
+    escrow?: HoldEscrow;
+    escrow_missing?: boolean | null;
     fees?: Array<Fee> | null;
     fees_missing?: boolean | null;
     id: string;
@@ -306,6 +321,11 @@ export interface Hold {
     texts_erased?: boolean | null;
     texts_missing?: boolean | null;
     until: string;
+}
+export interface HoldEscrow {
+    document?: string | null;
+    keys: Array<string>;
+    threshold: number;
 }
 export interface HoldList {
     data: Array<Hold>;
@@ -361,6 +381,8 @@ export interface LiftedOrder {
 }
 export interface ListedCustomer {
     blocked_amount?: bigint | null;
+    credit_line?: CreditLine;
+    debt?: bigint | null;
     is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
@@ -384,6 +406,8 @@ export interface ListedParty {
 }
 export interface Merchant {
     blocked_amount?: bigint | null;
+    credit_line?: CreditLine;
+    debt?: bigint | null;
     is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
@@ -458,6 +482,7 @@ export interface NewAlertDecision {
 }
 export interface NewCapture {
     amount: bigint;
+    approval?: PaymentSignatures | null;
     currency: string;
     description?: string | null;
     document?: string | null;
@@ -469,7 +494,14 @@ export interface NewClosing {
     currency: string;
     number: number;
 }
+export interface NewCreditLine {
+    account: TypedAccount;
+    currency: string;
+    lender: string;
+    limit: bigint;
+}
 export interface NewCustomer {
+    beside?: string | null;
     currency: string;
     description?: string | null;
     display_name?: string | null;
@@ -507,6 +539,7 @@ export interface NewHold {
     currency: string;
     description?: string | null;
     document?: string | null;
+    escrow?: HoldEscrow | null;
     fee_max?: bigint | null;
     id?: string | null;
     joint_signature?: PaymentSignatures | null;
@@ -631,6 +664,18 @@ export interface NewReplay {
     after?: string | null;
     from?: string | null;
 }
+export interface NewReversal {
+    approval?: PaymentSignatures | null;
+    credit?: boolean | null;
+    description?: string | null;
+    document?: string | null;
+    fee_max?: bigint | null;
+    id?: string | null;
+    joint_signature?: PaymentSignatures | null;
+    legs?: Array<ChosenLeg>;
+    metadata?: Record<string, string> | null;
+    owner_signature?: string | null;
+}
 export interface NewRotation {
     overlap_seconds?: number | null;
 }
@@ -657,7 +702,30 @@ export interface NewSplit {
     payer_type?: AccountType | null;
     reference?: string | null;
 }
+export interface NewTransaction {
+    account: TypedAccount;
+    approval?: PaymentSignatures | null;
+    currency: string;
+    description?: string | null;
+    document?: string | null;
+    fee_max?: bigint | null;
+    id?: string | null;
+    joint_signature?: PaymentSignatures | null;
+    legs: Array<NewTransactionLeg>;
+    metadata?: Record<string, string> | null;
+    owner_signature?: string | null;
+    reference?: string | null;
+}
+export interface NewTransactionLeg {
+    amount: bigint;
+    credit?: boolean | null;
+    hold?: string | null;
+    label: string;
+    payee: TypedAccount;
+    payer: TypedAccount;
+}
 export interface NewVoid {
+    approval?: PaymentSignatures | null;
     id?: string | null;
 }
 export interface NewWebhook {
@@ -687,6 +755,12 @@ export interface NewWithdrawal {
     owner_signature?: string | null;
     reference?: string | null;
 }
+export interface NewWriteOff {
+    account: TypedAccount;
+    amount: bigint;
+    currency: string;
+    written_off_before: bigint;
+}
 export interface OpenReset {
     allowed_from_ms: number;
     document: string;
@@ -694,6 +768,8 @@ export interface OpenReset {
 }
 export interface Opened {
     blocked_amount?: bigint | null;
+    credit_line?: CreditLine;
+    debt?: bigint | null;
     is_blocked?: boolean | null;
     description?: string | null;
     display_name?: string | null;
@@ -732,6 +808,13 @@ export interface PartyDetails {
     metadata?: Record<string, string> | null;
     name?: string | null;
 }
+export interface PastBalance {
+    account: string;
+    at: string;
+    balance: bigint;
+    currency: string;
+    debt: bigint | null;
+}
 export interface PayeeCheck {
     account?: string | null;
     currency?: string | null;
@@ -748,6 +831,8 @@ export interface Payment {
     code: string;
     currency: string;
     description?: string | null;
+    escrow?: HoldEscrow;
+    escrow_missing?: boolean | null;
     exchange_of?: string | null;
     fee_of?: string | null;
     fees?: Array<Fee> | null;
@@ -756,6 +841,7 @@ export interface Payment {
     is_foreign?: boolean | null;
     is_open?: boolean | null;
     kind: string;
+    label?: string | null;
     leg_of?: string | null;
     metadata?: Record<string, string> | null;
     movement: string;
@@ -772,6 +858,8 @@ export interface Payment {
     released?: bigint | null;
     remaining?: bigint | null;
     replayed?: boolean | null;
+    reversal_of?: string | null;
+    role?: string | null;
     rule?: PolicyRule;
     seized_by?: string | null;
     state?: string | null;
@@ -779,6 +867,7 @@ export interface Payment {
     texts_erased?: boolean | null;
     texts_missing?: boolean | null;
     time?: string | null;
+    transaction?: string | null;
     until?: string | null;
     url?: string | null;
     void_of?: string | null;
@@ -1057,6 +1146,8 @@ export type SplitRefundStatus = "refunded" | "pending" | "incomplete";
 export type Status = "committed" | "pending" | "refused" | "held" | "voided";
 export interface StatusOfAccount {
     blocked_amount?: bigint | null;
+    credit_line?: CreditLine;
+    debt?: bigint | null;
     is_blocked?: boolean | null;
     id: string;
     status: string;
@@ -1073,6 +1164,21 @@ export interface TagChange {
     add?: Array<string>;
     evidence?: string | null;
     remove?: Array<string>;
+}
+export interface Transaction {
+    account?: string | null;
+    currency: string;
+    fees: Array<Payment>;
+    id: string;
+    is_complete: boolean;
+    legs: Array<Payment>;
+    loans: Array<Payment>;
+    replayed?: boolean | null;
+    time: string;
+}
+export interface TypedAccount {
+    customer?: string | null;
+    merchant?: string | null;
 }
 export interface Webhook {
     account?: string | null;
@@ -1182,11 +1288,25 @@ export interface ListCustomersQuery {
     limit?: number;
     cursor?: string;
 }
+export interface GetCustomerBalanceQuery {
+    at: string;
+    time_zone?: string;
+}
 export interface GetCustomerStatementQuery {
     from?: string;
     to?: string;
     time_zone?: string;
     format?: "json" | "csv" | "camt.053" | "parquet";
+}
+export interface DryRunCaptureQuery {
+    customer?: string;
+}
+export interface DryRunVoidQuery {
+    customer?: string;
+}
+export interface DryRunReversalQuery {
+    payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
 }
 export interface ListEventsQuery {
     customer?: string;
@@ -1241,6 +1361,10 @@ export interface ListMerchantsQuery {
     metadata?: string;
     limit?: number;
     cursor?: number;
+}
+export interface GetMerchantBalanceQuery {
+    at: string;
+    time_zone?: string;
 }
 export interface ListMerchantKeysQuery {
     limit?: number;
@@ -1320,6 +1444,14 @@ export interface GetSplitQuery {
 export interface RefundSplitQuery {
     customer?: string;
 }
+export interface GetTransactionQuery {
+    payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
+}
+export interface CreateReversalQuery {
+    payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
+}
 export interface ListWebhooksQuery {
     created_by?: string;
 }
@@ -1353,4 +1485,4 @@ export interface ListWithdrawalsQuery {
 export interface ReturnWithdrawalQuery {
     unsent?: boolean;
 }
-export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "DELETE /v1/merchants/{merchant}/payment-texts" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
+export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "POST /v1/credit-lines" | "POST /v1/credit-lines/write-offs" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "GET /v1/customers/{customer}/balance" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/holds/{id}/captures" | "POST /v1/dry-runs/holds/{id}/void" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/transactions" | "POST /v1/dry-runs/transactions/{id}/reversals" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/balance" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "DELETE /v1/merchants/{merchant}/payment-texts" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "POST /v1/transactions" | "GET /v1/transactions/{id}" | "POST /v1/transactions/{id}/reversals" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";

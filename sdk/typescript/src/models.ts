@@ -1,6 +1,6 @@
 // Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
 
-export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max"]);
+export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max", "debt", "limit", "written_off", "written_off_before"]);
 
 export interface AccountTexts {
   description?: string | null;
@@ -105,6 +105,12 @@ export interface BatchResults {
   results: Array<BatchResult>;
 }
 
+export interface ChosenLeg {
+  amount?: bigint;
+  label?: string | null;
+  leg?: string | null;
+}
+
 export interface ClearingDetails {
   cover?: bigint | null;
   currency: string;
@@ -149,8 +155,17 @@ export interface ConfirmedWire {
   wire: Wire;
 }
 
+export interface CreditLine {
+  debt: bigint;
+  lender: string;
+  limit: bigint;
+  written_off: bigint;
+}
+
 export interface Customer {
   blocked_amount?: bigint | null;
+  credit_line?: CreditLine;
+  debt?: bigint | null;
   is_blocked?: boolean | null;
   description?: string | null;
   display_name?: string | null;
@@ -333,6 +348,8 @@ export interface Hold {
   captured?: bigint | null;
   currency: string;
   description?: string | null;
+  escrow?: HoldEscrow;
+  escrow_missing?: boolean | null;
   fees?: Array<Fee> | null;
   fees_missing?: boolean | null;
   id: string;
@@ -352,6 +369,12 @@ export interface Hold {
   texts_erased?: boolean | null;
   texts_missing?: boolean | null;
   until: string;
+}
+
+export interface HoldEscrow {
+  document?: string | null;
+  keys: Array<string>;
+  threshold: number;
 }
 
 export interface HoldList {
@@ -419,6 +442,8 @@ export interface LiftedOrder {
 
 export interface ListedCustomer {
   blocked_amount?: bigint | null;
+  credit_line?: CreditLine;
+  debt?: bigint | null;
   is_blocked?: boolean | null;
   description?: string | null;
   display_name?: string | null;
@@ -444,6 +469,8 @@ export interface ListedParty {
 
 export interface Merchant {
   blocked_amount?: bigint | null;
+  credit_line?: CreditLine;
+  debt?: bigint | null;
   is_blocked?: boolean | null;
   description?: string | null;
   display_name?: string | null;
@@ -528,6 +555,7 @@ export interface NewAlertDecision {
 
 export interface NewCapture {
   amount: bigint;
+  approval?: PaymentSignatures | null;
   currency: string;
   description?: string | null;
   document?: string | null;
@@ -541,7 +569,15 @@ export interface NewClosing {
   number: number;
 }
 
+export interface NewCreditLine {
+  account: TypedAccount;
+  currency: string;
+  lender: string;
+  limit: bigint;
+}
+
 export interface NewCustomer {
+  beside?: string | null;
   currency: string;
   description?: string | null;
   display_name?: string | null;
@@ -583,6 +619,7 @@ export interface NewHold {
   currency: string;
   description?: string | null;
   document?: string | null;
+  escrow?: HoldEscrow | null;
   fee_max?: bigint | null;
   id?: string | null;
   joint_signature?: PaymentSignatures | null;
@@ -723,6 +760,19 @@ export interface NewReplay {
   from?: string | null;
 }
 
+export interface NewReversal {
+  approval?: PaymentSignatures | null;
+  credit?: boolean | null;
+  description?: string | null;
+  document?: string | null;
+  fee_max?: bigint | null;
+  id?: string | null;
+  joint_signature?: PaymentSignatures | null;
+  legs?: Array<ChosenLeg>;
+  metadata?: Record<string, string> | null;
+  owner_signature?: string | null;
+}
+
 export interface NewRotation {
   overlap_seconds?: number | null;
 }
@@ -752,7 +802,32 @@ export interface NewSplit {
   reference?: string | null;
 }
 
+export interface NewTransaction {
+  account: TypedAccount;
+  approval?: PaymentSignatures | null;
+  currency: string;
+  description?: string | null;
+  document?: string | null;
+  fee_max?: bigint | null;
+  id?: string | null;
+  joint_signature?: PaymentSignatures | null;
+  legs: Array<NewTransactionLeg>;
+  metadata?: Record<string, string> | null;
+  owner_signature?: string | null;
+  reference?: string | null;
+}
+
+export interface NewTransactionLeg {
+  amount: bigint;
+  credit?: boolean | null;
+  hold?: string | null;
+  label: string;
+  payee: TypedAccount;
+  payer: TypedAccount;
+}
+
 export interface NewVoid {
+  approval?: PaymentSignatures | null;
   id?: string | null;
 }
 
@@ -785,6 +860,13 @@ export interface NewWithdrawal {
   reference?: string | null;
 }
 
+export interface NewWriteOff {
+  account: TypedAccount;
+  amount: bigint;
+  currency: string;
+  written_off_before: bigint;
+}
+
 export interface OpenReset {
   allowed_from_ms: number;
   document: string;
@@ -793,6 +875,8 @@ export interface OpenReset {
 
 export interface Opened {
   blocked_amount?: bigint | null;
+  credit_line?: CreditLine;
+  debt?: bigint | null;
   is_blocked?: boolean | null;
   description?: string | null;
   display_name?: string | null;
@@ -839,6 +923,14 @@ export interface PartyDetails {
   name?: string | null;
 }
 
+export interface PastBalance {
+  account: string;
+  at: string;
+  balance: bigint;
+  currency: string;
+  debt: bigint | null;
+}
+
 export interface PayeeCheck {
   account?: string | null;
   currency?: string | null;
@@ -856,6 +948,8 @@ export interface Payment {
   code: string;
   currency: string;
   description?: string | null;
+  escrow?: HoldEscrow;
+  escrow_missing?: boolean | null;
   exchange_of?: string | null;
   fee_of?: string | null;
   fees?: Array<Fee> | null;
@@ -864,6 +958,7 @@ export interface Payment {
   is_foreign?: boolean | null;
   is_open?: boolean | null;
   kind: string;
+  label?: string | null;
   leg_of?: string | null;
   metadata?: Record<string, string> | null;
   movement: string;
@@ -880,6 +975,8 @@ export interface Payment {
   released?: bigint | null;
   remaining?: bigint | null;
   replayed?: boolean | null;
+  reversal_of?: string | null;
+  role?: string | null;
   rule?: PolicyRule;
   seized_by?: string | null;
   state?: string | null;
@@ -887,6 +984,7 @@ export interface Payment {
   texts_erased?: boolean | null;
   texts_missing?: boolean | null;
   time?: string | null;
+  transaction?: string | null;
   until?: string | null;
   url?: string | null;
   void_of?: string | null;
@@ -1213,6 +1311,8 @@ export type Status = "committed" | "pending" | "refused" | "held" | "voided";
 
 export interface StatusOfAccount {
   blocked_amount?: bigint | null;
+  credit_line?: CreditLine;
+  debt?: bigint | null;
   is_blocked?: boolean | null;
   id: string;
   status: string;
@@ -1231,6 +1331,23 @@ export interface TagChange {
   add?: Array<string>;
   evidence?: string | null;
   remove?: Array<string>;
+}
+
+export interface Transaction {
+  account?: string | null;
+  currency: string;
+  fees: Array<Payment>;
+  id: string;
+  is_complete: boolean;
+  legs: Array<Payment>;
+  loans: Array<Payment>;
+  replayed?: boolean | null;
+  time: string;
+}
+
+export interface TypedAccount {
+  customer?: string | null;
+  merchant?: string | null;
 }
 
 export interface Webhook {
@@ -1356,11 +1473,29 @@ export interface ListCustomersQuery {
   cursor?: string;
 }
 
+export interface GetCustomerBalanceQuery {
+  at: string;
+  time_zone?: string;
+}
+
 export interface GetCustomerStatementQuery {
   from?: string;
   to?: string;
   time_zone?: string;
   format?: "json" | "csv" | "camt.053" | "parquet";
+}
+
+export interface DryRunCaptureQuery {
+  customer?: string;
+}
+
+export interface DryRunVoidQuery {
+  customer?: string;
+}
+
+export interface DryRunReversalQuery {
+  payer?: string;
+  payer_type?: "customer" | "merchant" | "issuer";
 }
 
 export interface ListEventsQuery {
@@ -1425,6 +1560,11 @@ export interface ListMerchantsQuery {
   metadata?: string;
   limit?: number;
   cursor?: number;
+}
+
+export interface GetMerchantBalanceQuery {
+  at: string;
+  time_zone?: string;
 }
 
 export interface ListMerchantKeysQuery {
@@ -1522,6 +1662,16 @@ export interface RefundSplitQuery {
   customer?: string;
 }
 
+export interface GetTransactionQuery {
+  payer?: string;
+  payer_type?: "customer" | "merchant" | "issuer";
+}
+
+export interface CreateReversalQuery {
+  payer?: string;
+  payer_type?: "customer" | "merchant" | "issuer";
+}
+
 export interface ListWebhooksQuery {
   created_by?: string;
 }
@@ -1562,4 +1712,4 @@ export interface ReturnWithdrawalQuery {
   unsent?: boolean;
 }
 
-export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "DELETE /v1/merchants/{merchant}/payment-texts" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
+export type Route = "GET /v1/alerts" | "GET /v1/alerts/{id}" | "POST /v1/alerts/{id}/decisions" | "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "POST /v1/credit-lines" | "POST /v1/credit-lines/write-offs" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "GET /v1/customers/{customer}/balance" | "POST /v1/customers/{customer}/close" | "GET /v1/customers/{customer}/compliance" | "POST /v1/customers/{customer}/freeze" | "PUT /v1/customers/{customer}/level" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "POST /v1/customers/{customer}/tags" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/exchanges" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/holds/{id}/captures" | "POST /v1/dry-runs/holds/{id}/void" | "POST /v1/dry-runs/orders" | "POST /v1/dry-runs/refunds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/transactions" | "POST /v1/dry-runs/transactions/{id}/reversals" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "POST /v1/exchanges" | "GET /v1/exchanges/{id}" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "POST /v1/iso20022" | "GET /v1/iso20022/inbox" | "DELETE /v1/iso20022/inbox/{id}" | "GET /v1/iso20022/transfers/{uetr}" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/balance" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "DELETE /v1/merchants/{merchant}/payment-texts" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "POST /v1/messages" | "GET /v1/orders" | "POST /v1/orders" | "GET /v1/orders/{operation}/proof" | "POST /v1/payee-checks" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/policies" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/policies" | "POST /v1/policies" | "DELETE /v1/policies/{name}/release" | "PUT /v1/policies/{name}/release" | "GET /v1/policies/{name}/releases" | "GET /v1/policies/{name}/versions" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/quotes" | "GET /v1/rates" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "GET /v1/screening-hits" | "GET /v1/screening-hits/{id}" | "POST /v1/screening-hits/{id}/decisions" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "POST /v1/transactions" | "GET /v1/transactions/{id}" | "POST /v1/transactions/{id}/reversals" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";

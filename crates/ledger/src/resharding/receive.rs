@@ -14,6 +14,7 @@ use crate::user::UserChain;
 impl UserChain {
     /// # Errors
     /// [`RuleBroken`]. Then no money has moved.
+    // tidy: long-function, one exhaustive match, so that a new message cannot be forgotten
     pub(crate) fn receive_shape(
         &mut self,
         core: &mut Core,
@@ -24,31 +25,32 @@ impl UserChain {
         if source == core.rules.hf_chain {
             return self.receive_order(core, block, message);
         }
+        let (version, time) = (core.rules.version, block.time);
         match message {
-            ShapeMessage::Accounts(rows) => core.take_rows(source, rows, block.time),
-            ShapeMessage::Holds(rows) => core.take_rows(source, rows, block.time),
-            ShapeMessage::Refunded(rows) => core.take_rows(source, rows, block.time),
-            ShapeMessage::Keys(rows) if rows.is_empty() && core.rules.version.has_sealed_pages => {
+            ShapeMessage::Accounts(rows) => core.take_rows(source, rows, time),
+            ShapeMessage::Holds(rows) => core.take_rows(source, rows, time),
+            ShapeMessage::Refunded(rows) => core.take_rows(source, rows, time),
+            ShapeMessage::Keys(rows) if rows.is_empty() && version.has_sealed_pages => {
                 core.take_request_for_room(source)
             }
-            ShapeMessage::Room((number, holds)) if core.rules.version.has_sealed_pages => {
+            ShapeMessage::Room((number, holds)) if version.has_sealed_pages => {
                 core.take_room(source, number, holds);
                 Ok(())
             }
-            ShapeMessage::Escrows(rows) if core.rules.version.has_escrows => {
-                core.take_escrows(source, rows, block.time)
+            ShapeMessage::Escrows(rows) if version.has_escrows => {
+                core.take_escrows(source, rows, time)
             }
-            ShapeMessage::Signers(rows) if core.rules.version.has_signers => {
-                core.take_rows(source, rows, block.time)
+            ShapeMessage::Signers(rows) if version.has_signers => {
+                core.take_rows(source, rows, time)
             }
-            ShapeMessage::Profiles(rows) if core.rules.version.has_compliance => {
-                core.take_rows(source, rows, block.time)
+            ShapeMessage::Profiles(rows) if version.has_compliance => {
+                core.take_rows(source, rows, time)
             }
-            ShapeMessage::Orders(rows) if core.rules.version.has_compliance => {
-                core.take_rows(source, rows, block.time)
+            ShapeMessage::Orders(rows) if version.has_compliance => {
+                core.take_rows(source, rows, time)
             }
-            ShapeMessage::CreditLines(rows) if core.rules.version.has_transactions => {
-                core.take_rows(source, rows, block.time)
+            ShapeMessage::CreditLines(rows) if version.has_transactions => {
+                core.take_rows(source, rows, time)
             }
             ShapeMessage::Room(_)
             | ShapeMessage::CreditLines(_)
@@ -56,13 +58,13 @@ impl UserChain {
             | ShapeMessage::Signers(_)
             | ShapeMessage::Profiles(_)
             | ShapeMessage::Orders(_) => Err(RuleBroken("malformed message about the shape")),
-            ShapeMessage::Keys(rows) => core.take_rows(source, rows, block.time),
+            ShapeMessage::Keys(rows) => core.take_rows(source, rows, time),
             ShapeMessage::HandOver(hand_over) => {
-                core.take_slots(source, hand_over, block.time)?;
+                core.take_slots(source, hand_over, time)?;
                 self.follow_slots(core, block);
                 Ok(())
             }
-            ShapeMessage::IdQuestions(asked) => core.answer_questions(source, &asked, block.time),
+            ShapeMessage::IdQuestions(asked) => core.answer_questions(source, &asked, time),
             ShapeMessage::IdAnswers(answers) => core.record_answers(source, &answers),
             ShapeMessage::TransferMoved(moved) => self.follow_payee(core, block, source, moved),
             ShapeMessage::ExchangeLeg(leg) => self.exchange_in(core, block, source, leg),
