@@ -274,7 +274,7 @@ class Market(WithAccounts):
         self.assertEqual(len(lines), 5)
         for line, row in zip(lines, table, strict=True):
             self.assertEqual(datetime.fromisoformat(line.pop("time")), row.pop("time"))
-            empty = {"as_of_height": "", "exchange_amount": ""}
+            empty = {"as_of_height": "", "exchange_amount": "", "gross": "", "fee": ""}
             self.assertEqual(line, {k: str(it) for k, it in row.items()} | empty)
         self.assertEqual(api.get_merchant(self.name)["balance"], table[-1]["balance"])
         self.assertIn(self.name, [it["name"] for it in api.merchants({"limit": 2})])
