@@ -297,7 +297,11 @@ async fn approvers(client: &Client, request: &Request) -> Result<Vec<Signers>> {
         found => found?,
     };
     if let Some(unmet) = escrows.iter().find(|it| !it.accepts_document(request.terms())) {
-        bail!("give the escrow's document with --document. It needs {}", escrow_words(unmet));
+        let mistake = match request.terms().document {
+            Some(_) => "the document differs from the escrow's",
+            None => "give the escrow's document with --document",
+        };
+        bail!("{mistake}. The escrow needs {}", escrow_words(unmet));
     }
     let of_rules = ruling.approvals.into_iter().map(|it| it.1);
     Ok(of_rules.chain(escrows.into_iter().map(|it| it.signers)).collect())

@@ -285,6 +285,14 @@ pub(super) async fn check(
         let rule = format!("a hold lasts at most {} seconds", limit.as_secs());
         return Err(Problem::new(OutcomeCode::PeriodTooLong, rule).at("seconds"));
     }
+    // No signature could make up for it, so there is no hash to sign.
+    if escrows.iter().any(|it| !it.accepts_document(request.terms())) {
+        let rule = match request.terms().document {
+            Some(_) => "the document differs from the hold's `escrow.document`",
+            None => "the escrow needs its document: send the hold's `escrow.document`",
+        };
+        return Err(Problem::new(OutcomeCode::ApprovalMissing, rule).at("document"));
+    }
     let fees = Vec::from_iter(
         ruling.fees.iter().map(|it| DueFee { payee: it.merchant, amount: it.amount }),
     );

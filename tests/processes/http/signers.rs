@@ -81,11 +81,13 @@ fn two_of_three_keys_end_an_escrow(api: &mut Api, cluster: &Cluster) {
     make(1).has_problem(422, "key_reused");
 
     let part = json!({"amount": "300", "currency": "GBP"});
-    for (step, body, is_valid, remaining) in [
-        ("captures", part.clone(), false, "800"),
-        ("captures", with(part, &json!({"document": document})), true, "500"),
-        ("void", json!({}), true, "0"),
-    ] {
+    let [right, wrong] =
+        [document.clone(), "ef".repeat(32)].map(|it| with(part.clone(), &json!({"document": it})));
+    for (body, said) in [(part, "needs its document"), (wrong, "differs")] {
+        let dry = api.post(&format!("/v1/dry-runs/holds/{id}/captures"), "captures", &body);
+        dry.blames("document", said).has_problem(400, "approval_missing");
+    }
+    for (step, body, remaining) in [("captures", right, "500"), ("void", json!({}), "0")] {
         let dry = api.post(&format!("/v1/dry-runs/holds/{id}/{step}"), step, &body);
         let dry = dry.is(200, &json!({"refusal": "approval_missing"})).json;
         assert_eq!(dry["approvals"][0]["keys"], json!(public));
@@ -94,11 +96,7 @@ fn two_of_three_keys_end_an_escrow(api: &mut Api, cluster: &Cluster) {
         send(json!({})).blames("approval", "in escrow");
         send(approval(&keys[..1], &dry)).has_problem(400, "approval_missing");
         for replayed in [false, true] {
-            let reply = send(approval(&keys[1..], &dry));
-            match is_valid {
-                true => reply.is(201, &json!({"replayed": replayed})),
-                false => reply.has_problem(400, "approval_missing"),
-            };
+            send(approval(&keys[1..], &dry)).is(201, &json!({"replayed": replayed}));
         }
         api.get(&format!("/v1/holds/{id}"))
             .is(200, &with(escrow(2), &json!({"remaining": remaining})));

@@ -33,9 +33,9 @@ impl MerchantFunds {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[non_exhaustive]
 pub struct MerchantTotals {
-    /// Payments of customers.
+    /// Payments of customers. [`Self::of`] also counts what merchants pay it in customers' transactions.
     pub received: Balance,
-    /// Refunds and payouts.
+    /// Refunds and payouts. [`Self::of`] also counts what it pays merchants in customers' transactions.
     pub refunded: Balance,
     /// Withdrawals, and transfers to other merchants.
     pub paid_out: Balance,

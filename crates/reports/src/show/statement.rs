@@ -82,6 +82,8 @@ struct Summary {
     count: u64,
     /// Only for a format with bank references.
     epochs: Option<Arc<Epochs>>,
+    /// At the period's end, if it is known. Only for a table.
+    debt: Option<Balance>,
     /// Of the movements so far.
     lacks_texts: bool,
 }
@@ -147,7 +149,11 @@ impl StatementFile {
             let period = from.unwrap_or_default().min(end)..end;
             let (source, summary) = Source::open(labels, account, period, texts).await?;
             let period = from.unwrap_or(client.genesis().created).min(end)..end;
-            let summary = Summary { period, zone, epochs, ..summary };
+            let debt = match format {
+                Format::Table => Box::pin(client.debt_at(account, end)).await?,
+                _ => None,
+            };
+            let summary = Summary { period, zone, epochs, debt, ..summary };
             let written = Buffer::default();
             let mut writer = writer(format, written.clone(), &summary)?;
             writer.begin(&summary)?;

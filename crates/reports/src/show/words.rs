@@ -141,7 +141,7 @@ impl Term {
     /// Those of a list of movements, such as a statement.
     pub fn of_movements(sums: &MovementSums) -> [Self; 7] {
         [
-            Self::received(sums.payments),
+            Self::new("+ received", sums.payments, "from customers: payments, captures and splits"),
             Self::new("- refunds", sums.refunds, "to customers, naming a payment"),
             Self::new("- payouts", sums.payouts, "to customers, naming no payment"),
             Self::new("- withdrawals", sums.withdrawals, "to a bank"),
@@ -153,10 +153,11 @@ impl Term {
 
     /// Those that the chains keep. They do not tell the two parts of a total apart.
     pub fn of_totals(totals: &MerchantTotals) -> [Self; 4] {
+        let to = "to customers, or to merchants in customers' transactions";
         let from = "opening money, from a bank or from other merchants";
         [
-            Self::received(totals.received),
-            Self::new("- refunds and payouts", totals.refunded, "to customers"),
+            Self::new("+ received", totals.received, "from customers, or in their transactions"),
+            Self::new("- refunds and payouts", totals.refunded, to),
             Self::new(
                 "- withdrawals and transfers out",
                 totals.paid_out,
@@ -178,10 +179,6 @@ impl Term {
     /// For [`sum_lines`].
     pub fn line<'a>(&self, money: impl Fn(Balance) -> Money) -> (&'a str, Money, &'a str) {
         (self.label, money(self.amount), self.remark)
-    }
-
-    const fn received(amount: Balance) -> Self {
-        Self::new("+ received", amount, "from customers: payments, captures and splits")
     }
 
     const fn new(label: &'static str, amount: Balance, remark: &'static str) -> Self {

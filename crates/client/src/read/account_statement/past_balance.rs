@@ -44,7 +44,11 @@ impl Client {
         Ok(Some(PastBalance { asset, balance, debt: self.debt_at(account, at).await? }))
     }
 
-    async fn debt_at(
+    /// [`PastBalance::debt`] alone. It reads the history only if the account has borrowed or repaid since.
+    ///
+    /// # Errors
+    /// [`StatementError`].
+    pub async fn debt_at(
         &self,
         account: AccountId,
         at: TimeMs,

@@ -76,7 +76,13 @@ impl<W: Write> Writer for Table<W> {
             }
         }
         lines.push(("= closing balance", summary.money(summary.closing), &as_of));
+        if let Some(debt) = summary.debt.filter(|it| !it.is_zero()) {
+            lines.push(("  debt", money(debt), "at the period's end, not subtracted"));
+        }
         write!(self.out, "\n{}", sum_lines(&lines))?;
+        if summary.debt.is_none() {
+            writeln!(self.out, "\nThe debt is unknown, because too many write-offs followed.")?;
+        }
         if summary.lacks_texts {
             writeln!(self.out, "\nSome {TEXTS_MISSING}.")?;
         }

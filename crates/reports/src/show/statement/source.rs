@@ -90,6 +90,7 @@ impl Source {
             sums,
             count,
             epochs: None,
+            debt: None,
             lacks_texts: false,
         };
         let has_failed = texts.as_ref().is_some_and(|it| it.has_failed);
