@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{Amount, AmountText, Client, CreditChange, CreditTerms, WriteOff};
+use tributary_client::{Amount, AmountText, Client, CreditChange, CreditTerms, OutcomeCode, WriteOff};
 
 use super::manage::DONE;
 use super::names::{Found, HurriedLabels, Name, find_merchant, find_party};
@@ -14,6 +14,7 @@ use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
 const COLUMNS: &[&str] = &["account", "lender", "limit", "debt", "written_off", "currency"];
+const FURTHER: &str = "For a further write-off, add: --written-off-before";
 
 #[derive(Debug, Subcommand)]
 pub enum CreditCommand {
@@ -60,7 +61,14 @@ pub async fn run(
             })
         }
     };
-    definite(client.admin().change_credit(id, change).await)?;
+    let before = client.credit_line(id).await?.map_or(Amount::ZERO, |it| it.value.written_off);
+    let is_stale = matches!(change, CreditChange::WriteOff(it) if it.written_off_before != before);
+    let explain = |code| {
+        let sum = client.money(before, asset);
+        (is_stale && code == OutcomeCode::RefundedTotalDiffers)
+            .then(|| format!("{sum} is written off so far. {FURTHER} {}", sum.decimal()))
+    };
+    definite(client.admin().change_credit(id, change).await.map_err(|it| it.explained(explain)))?;
     let (lender, sums) = match (client.credit_line(id).await.context(DONE)?, change) {
         // A limit of zero removes a line that has never lent.
         (None, CreditChange::Set(terms)) => (terms.lender, [Amount::ZERO; 3]),
@@ -79,11 +87,11 @@ pub async fn run(
     let mut rows = Rows::new(COLUMNS).in_table(&COLUMNS[..5]);
     rows.push(cells![label, lender, limit, debt, written_off.clone(), code]);
     print(format, &rows, &document)?;
-    if matches!(change, CreditChange::WriteOff(_)) {
-        tell(&format!(
-            "For a further write-off, add: --written-off-before {}",
-            written_off.decimal()
-        ));
+    if let CreditChange::WriteOff(wanted) = change {
+        if wanted.written_off_before < before {
+            tell("It was written off before, and was not written off again.");
+        }
+        tell(&format!("{FURTHER} {}", written_off.decimal()));
     }
     Ok(())
 }

@@ -7,7 +7,6 @@ use tributary_reports::CreditSummary;
 use utoipa::ToSchema;
 
 use super::first_uses::asset_of;
-use super::refunds::check_currency;
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::accounts::Account;
@@ -98,7 +97,10 @@ async fn borrower(
     caller.require(Scope::Accounts)?;
     let id = account.find(caller, "account").await?;
     own_account(caller, id.class(), Account::Id(id)).await?;
-    check_currency(caller, currency, asset_of(caller, id, "account").await?).await?;
+    let own = caller.currency(asset_of(caller, id, "account").await?).await?;
+    if own != currency {
+        return Err(Code::InvalidRequest.because(format!("the account is in {own}")).at("currency"));
+    }
     Ok(id)
 }
 

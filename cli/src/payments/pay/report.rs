@@ -204,10 +204,18 @@ impl Report {
             }
             return;
         }
+        // The SDK knows the payers only by their ids.
+        let mut labels = HurriedLabels::new(client, root);
+        for leg in prepared.request.legs() {
+            let payer = leg.debit.to_string();
+            if self.is_transaction && self.reason.contains(&payer) {
+                let name = labels.without_database(leg.debit).await;
+                self.reason = self.reason.replace(&payer, &name);
+            }
+        }
         let (payment, at) =
             (Payment { id, ..*prepared.request.payment() }, (outcome.chain, &outcome.receipt));
-        self.effects =
-            PolicyEffects::read(client, &mut HurriedLabels::new(client, root), &payment, at).await;
+        self.effects = PolicyEffects::read(client, &mut labels, &payment, at).await;
     }
 
     async fn try_read_hold(

@@ -16,7 +16,7 @@ use super::submission::{Prepared, Submission, SubmitOptions};
 use crate::accounts::names::{HurriedLabels, Name, find_party};
 use crate::commands::{self, currency};
 use crate::connect::connect;
-use crate::exit::{WrongUsage, tell};
+use crate::exit::{WrongUsage, is_unanswered, tell};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::iso;
 
@@ -142,6 +142,12 @@ async fn create(
 ) -> Result<Prepared> {
     let (mut ids, mut asset) = (BTreeMap::new(), None);
     for name in [account].into_iter().chain(typed.iter().flat_map(|it| [&it.payer, &it.payee])) {
+        if name.is_issuer()
+            && find_party(client, root, name).await.is_err_and(|it| !is_unanswered(&it))
+        {
+            let reason = "the issuer cannot be in a transaction: top up or withdraw separately";
+            bail!(WrongUsage(reason.to_owned()));
+        }
         // An account of another institution is not read. The chain checks it.
         let id = match ids.get(&name.to_string()).copied().or(name.foreign_id(client)) {
             Some(id) => id,

@@ -1,14 +1,15 @@
 //! Sets credit lines and writes off debts.
 
 use tributary_chain::Action;
-use tributary_chain::credit::{ChangeCredit, CreditChange};
+use tributary_chain::credit::{ChangeCredit, CreditChange, CreditTerms};
 use tributary_types::{AccountId, Amount, OutcomeCode};
 
-use crate::{Admin, ItemError, OperationError, operation};
+use super::first_use::not_submitted;
+use crate::{AccountStatus, Admin, AskError, ItemError, OperationError, operation};
 
 impl Admin<'_> {
     /// Sets the credit line of a customer or merchant, or writes off debt. Doing the same again changes
-    /// nothing. It needs version 9 of the rules.
+    /// nothing. It needs version 9 of the rules. With a closed lender, the limit must be 0.
     ///
     /// # Errors
     /// [`OperationError`].
@@ -17,6 +18,9 @@ impl Admin<'_> {
         account: AccountId,
         change: CreditChange,
     ) -> Result<(), OperationError> {
+        if let CreditChange::Set(terms) = change {
+            Box::pin(self.check_lender(terms)).await?;
+        }
         let action = Action::ChangeCredit(ChangeCredit { account, change });
         let Err(error) = self.commit_operation(operation(action)).await else { return Ok(()) };
         if let CreditChange::WriteOff(wanted) = change
@@ -38,7 +42,49 @@ impl Admin<'_> {
             );
             return Err(error.explained(|_| Some(reason)));
         }
+        // The refusal stands even if its cause cannot be read.
+        if let CreditChange::Set(terms) = change
+            && error.code() == Some(OutcomeCode::StatusConflict)
+            && let Ok(Some(cause)) = Box::pin(self.credit_conflict(account, terms.lender)).await
+        {
+            return Err(error.explained(|_| Some(cause.to_owned())));
+        }
         Err(error.explained(|code| explain(code).map(str::to_owned)))
+    }
+
+    /// The ledger accepts a closed lender, although it can never lend.
+    async fn check_lender(self, terms: CreditTerms) -> Result<(), OperationError> {
+        let CreditTerms { lender, limit } = terms;
+        if limit.is_zero() || !lender.is_merchant() || !self.client.access().covers(lender) {
+            return Ok(());
+        }
+        let found = self.client.settled_merchant(lender).await.map_err(not_submitted)?;
+        if found.is_some_and(|it| it.value.status == AccountStatus::Closed) {
+            let reason = "the lender is closed, so the limit can only be 0".to_owned();
+            return Err(OperationError::Refused { code: OutcomeCode::StatusConflict, reason });
+        }
+        Ok(())
+    }
+
+    /// Which cause of `status_conflict` holds now.
+    async fn credit_conflict(
+        self,
+        account: AccountId,
+        lender: AccountId,
+    ) -> Result<Option<&'static str>, AskError> {
+        let line = self.client.credit_line(account).await?;
+        if !account.is_merchant()
+            || line.is_some_and(|it| it.value.lender != lender && !it.value.debt.is_zero())
+        {
+            return Ok(Some("the lender cannot change while there is a debt"));
+        }
+        let merchant = self.client.settled_merchant(account).await?;
+        if merchant.is_some_and(|it| !it.value.float.target.is_zero()) {
+            return Ok(Some("a merchant with a float cannot borrow: set its float to 0 first"));
+        }
+        let line = self.client.credit_line(lender).await?;
+        let borrows = line.is_some_and(|it| !it.value.limit.is_zero() || !it.value.debt.is_zero());
+        Ok(borrows.then_some("a merchant's lender cannot have a credit limit or debt itself"))
     }
 }
 

@@ -139,7 +139,24 @@ impl Admin<'_> {
                 crate::features::clearing::reasons::explain(action, code).map(str::to_owned);
             of_clearing.or_else(|| crate::features::compliance::reasons::explain(action, code))
         };
-        committed(id, result).map_err(|error| error.explained(explain))
+        let error = match committed(id, result) {
+            Ok(outcome) => return Ok(outcome),
+            Err(error) => error.explained(explain),
+        };
+        // The refusal stands even if the debt cannot be read.
+        if error.code() == Some(OutcomeCode::AccountNotEmpty)
+            && let Action::SetAccountStatus(set) | Action::SetMerchantStatus(set) =
+                &operations[0].action
+            && let Ok(Some(line)) = Box::pin(self.client.credit_line(set.account)).await
+            && !line.value.debt.is_zero()
+        {
+            let debt = line.value.debt;
+            let reason = format!(
+                "the account has a debt of {debt} minor units: it must be repaid or written off first"
+            );
+            return Err(error.explained(|_| Some(reason)));
+        }
+        Err(error)
     }
 }
 

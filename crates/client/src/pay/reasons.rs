@@ -11,7 +11,7 @@ use tributary_types::{
 use crate::admin::clock::ClockOffset;
 use crate::connect::client::Client;
 use crate::pay::status::PayError;
-use crate::{Key, Request};
+use crate::{Funding, Key, Request};
 
 const DAY_SECONDS: u64 = 24 * 3_600;
 
@@ -109,7 +109,13 @@ impl Client {
             }
             _ => std::mem::take(reason),
         };
-        *reason = format!("{cause}; no leg has moved");
+        let may_borrow = terms.legs.iter().any(|leg| leg.funding == Funding::Credit);
+        let loan = if may_borrow && receipt.code == OutcomeCode::InsufficientFunds {
+            ", and a loan must fit the credit limit and the lender's money"
+        } else {
+            ""
+        };
+        *reason = format!("{cause}{loan}; no leg has moved");
     }
 
     /// Adds the first payment of the key to `key_reused`. The error stands without it too, so it is

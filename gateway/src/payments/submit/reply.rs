@@ -168,8 +168,8 @@ impl Submission {
                 if self.purpose().transaction().is_some()
                     && problem.is(OutcomeCode::InsufficientFunds)
                 {
-                    let detail =
-                        "a payer's money does not cover its leg in its turn; no leg has moved";
+                    let detail = "a payer's money or credit limit does not cover its leg in its \
+                                  turn; no leg has moved";
                     detail.clone_into(&mut problem.0.detail);
                 }
                 problem

@@ -38,6 +38,7 @@ pub fn run(cluster: &Cluster, mut gateways: Vec<Api>, receiver: &Receiver) {
     platform.every_request_replays();
     settle(cluster);
     platform.all_agree(receiver);
+    refusals_name_their_cause(&mut platform, cluster);
     cluster.says("books", 0, &["balance"]);
 }
 
@@ -249,4 +250,24 @@ fn refusals_change_nothing(platform: &mut Platform<'_>) {
         let problem = shop.post(path, &format!("refused {field}"), &body, status);
         assert!(problem[field].as_str().is_some_and(|it| it.contains(said)), "{problem}");
     }
+}
+
+/// The gift account owes 2.00, after a write-off of 1.00.
+fn refusals_name_their_cause(platform: &mut Platform<'_>, cluster: &Cluster) {
+    platform.open("gone", &json!({}));
+    let create = "transactions create rider --leg";
+    for (line, code, said) in [
+        ("credit write-off rider-gift-1 1.00", 0, "was not written off again"),
+        ("credit write-off rider-gift-1 0.50", 1, "add: --written-off-before 1.00"),
+        ("customers close rider-gift-1", 1, "a debt of 200 minor units"),
+        ("credit set promos --lender operator --limit 5", 1, "with a float cannot borrow"),
+        ("credit set reserve --lender driver-1 --limit 5", 1, "limit or debt itself"),
+        ("merchants close gone", 0, "closed"),
+        ("credit set rider --lender gone --limit 5", 1, "the lender is closed"),
+        ("credit set reserve --lender gone --limit 0", 0, "gone"),
+    ] {
+        cluster.says(line, code, &[said]);
+    }
+    cluster.says(&format!("{create} fare,rider,operator,90.00,credit"), 1, &["credit limit"]);
+    cluster.says(&format!("{create} a,rider,promos,1 --leg b,reserve,promos,1"), 1, &["reserve)"]);
 }
