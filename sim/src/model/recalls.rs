@@ -295,7 +295,10 @@ impl Chain {
     }
 
     pub(crate) fn claim(&mut self, id: AccountId, amount: u128, on_credit: bool) {
-        let may_claim = self.version().has_recalls && !self.is_exhausted(id, amount, on_credit);
+        let displaces =
+            !on_credit && self.floats.grants.get(&id).is_some_and(|it| it.on_credit && it.kept > 0);
+        let may_claim =
+            self.version().has_recalls && !displaces && !self.is_exhausted(id, amount, on_credit);
         let markers = 1 + usize::from(on_credit);
         if may_claim && self.proxies[&id].is_idle() && self.send_request(id, amount, markers) {
             self.floats.grants.insert(id, Grant { claimed: amount, on_credit, ..Grant::default() });

@@ -59,8 +59,10 @@ impl Workload {
         let payer = self.some_line(context, |_| true)?.account;
         let found = ledger_of(payer, context).and_then(|it| it.account(&payer));
         let balance = found.map_or(0, |it| it.credits.get().saturating_sub(it.debits.get()));
-        let (asset, near) =
-            (asset_of(payer), if payer.is_user() { payer } else { self.mostly_open_party(context)? });
+        let (asset, near) = (
+            asset_of(payer),
+            if payer.is_user() { payer } else { self.mostly_open_party(context)? },
+        );
         let parties = self.parties_beside(near, asset, context);
         let customer = self.one_of(&parties, |it| it.is_user() && !payer.is_user());
         let payee = customer.or_else(|| self.one_of(&parties, |it| it != payer))?;
