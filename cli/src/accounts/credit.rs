@@ -5,7 +5,9 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{Amount, AmountText, Client, CreditChange, CreditTerms, OutcomeCode, WriteOff};
+use tributary_client::{
+    Amount, AmountText, Client, CreditChange, CreditTerms, OutcomeCode, WriteOff,
+};
 
 use super::manage::DONE;
 use super::names::{Found, HurriedLabels, Name, find_merchant, find_party};

@@ -99,7 +99,9 @@ async fn borrower(
     own_account(caller, id.class(), Account::Id(id)).await?;
     let own = caller.currency(asset_of(caller, id, "account").await?).await?;
     if own != currency {
-        return Err(Code::InvalidRequest.because(format!("the account is in {own}")).at("currency"));
+        return Err(Code::InvalidRequest
+            .because(format!("the account is in {own}"))
+            .at("currency"));
     }
     Ok(id)
 }
