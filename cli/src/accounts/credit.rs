@@ -93,7 +93,9 @@ pub async fn run(
         if wanted.written_off_before < before {
             tell("It was written off before, and was not written off again.");
         }
-        tell(&format!("{FURTHER} {}", written_off.decimal()));
+        if !sums[1].is_zero() {
+            tell(&format!("{FURTHER} {}", written_off.decimal()));
+        }
     }
     Ok(())
 }

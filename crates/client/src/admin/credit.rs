@@ -1,7 +1,7 @@
 //! Sets credit lines and writes off debts.
 
 use tributary_chain::Action;
-use tributary_chain::credit::{ChangeCredit, CreditChange, CreditTerms};
+use tributary_chain::credit::{ChangeCredit, CreditChange};
 use tributary_types::{AccountId, Amount, OutcomeCode};
 
 use super::first_use::not_submitted;
@@ -9,7 +9,7 @@ use crate::{AccountStatus, Admin, AskError, ItemError, OperationError, operation
 
 impl Admin<'_> {
     /// Sets the credit line of a customer or merchant, or writes off debt. Doing the same again changes
-    /// nothing. It needs version 9 of the rules. With a closed lender, the limit must be 0.
+    /// nothing. It needs version 9 of the rules. With a closed account or lender, the limit must be 0.
     ///
     /// # Errors
     /// [`OperationError`].
@@ -18,8 +18,12 @@ impl Admin<'_> {
         account: AccountId,
         change: CreditChange,
     ) -> Result<(), OperationError> {
-        if let CreditChange::Set(terms) = change {
-            Box::pin(self.check_lender(terms)).await?;
+        if let CreditChange::Set(terms) = change
+            && !terms.limit.is_zero()
+        {
+            for (party, role) in [(account, "account"), (terms.lender, "lender")] {
+                Box::pin(self.check_not_closed(party, role)).await?;
+            }
         }
         let action = Action::ChangeCredit(ChangeCredit { account, change });
         let Err(error) = self.commit_operation(operation(action)).await else { return Ok(()) };
@@ -52,15 +56,17 @@ impl Admin<'_> {
         Err(error.explained(|code| explain(code).map(str::to_owned)))
     }
 
-    /// The ledger accepts a closed lender, although it can never lend.
-    async fn check_lender(self, terms: CreditTerms) -> Result<(), OperationError> {
-        let CreditTerms { lender, limit } = terms;
-        if limit.is_zero() || !lender.is_merchant() || !self.client.access().covers(lender) {
+    /// The ledger accepts a closed party, although it can never borrow or lend.
+    async fn check_not_closed(self, party: AccountId, role: &str) -> Result<(), OperationError> {
+        if !self.client.access().covers(party) {
             return Ok(());
         }
-        let found = self.client.settled_merchant(lender).await.map_err(not_submitted)?;
-        if found.is_some_and(|it| it.value.status == AccountStatus::Closed) {
-            let reason = "the lender is closed, so the limit can only be 0".to_owned();
+        let status = match party.is_merchant() {
+            true => self.client.settled_merchant(party).await.map(|it| Some(it?.value.status)),
+            false => self.client.account(party).await.map(|it| Some(it?.value.status)),
+        };
+        if status.map_err(not_submitted)? == Some(AccountStatus::Closed) {
+            let reason = format!("the {role} is closed, so the limit can only be 0");
             return Err(OperationError::Refused { code: OutcomeCode::StatusConflict, reason });
         }
         Ok(())

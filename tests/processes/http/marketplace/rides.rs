@@ -264,6 +264,7 @@ fn refusals_name_their_cause(platform: &mut Platform<'_>, cluster: &Cluster) {
         ("credit set reserve --lender driver-1 --limit 5", 1, "limit or debt itself"),
         ("merchants close gone", 0, "closed"),
         ("credit set rider --lender gone --limit 5", 1, "the lender is closed"),
+        ("credit set gone --lender operator --limit 5", 1, "the account is closed"),
         ("credit set reserve --lender gone --limit 0", 0, "gone"),
     ] {
         cluster.says(line, code, &[said]);
