@@ -183,10 +183,10 @@ impl UserChain {
     ) {
         let (floats, proxy) = (core.floats.get(), self.proxies.row(number));
         let (account, found) = (proxy.id, floats.find(proxy.id));
-        // Plain claims would otherwise displace every loan before its order comes again.
+        // Other claims would otherwise displace every loan before its order comes again.
         let keeps_loan = floats.grant(account).is_some_and(|it| it.on_credit && !it.kept.is_zero());
         let may_claim = core.rules.version.has_recalls
-            && (on_credit || !keeps_loan)
+            && !keeps_loan
             && !core.is_exhausted(account, amount, on_credit)
             && (found.is_ok() || floats.grants.len() < EXCHANGE_GRANTS_MAX)
             && (!on_credit || floats.borrowed.len() < EXCHANGE_GRANTS_MAX);

@@ -295,8 +295,7 @@ impl Chain {
     }
 
     pub(crate) fn claim(&mut self, id: AccountId, amount: u128, on_credit: bool) {
-        let displaces =
-            !on_credit && self.floats.grants.get(&id).is_some_and(|it| it.on_credit && it.kept > 0);
+        let displaces = self.floats.grants.get(&id).is_some_and(|it| it.on_credit && it.kept > 0);
         let may_claim =
             self.version().has_recalls && !displaces && !self.is_exhausted(id, amount, on_credit);
         let markers = 1 + usize::from(on_credit);

@@ -228,19 +228,22 @@ fn a_proxy_needs_no_claims_once_its_grant_on_credit_is_spent() {
 }
 
 #[test]
-fn plain_claims_do_not_starve_an_order_on_credit() {
-    let (mut it, [ann, dan, ..]) = platform();
-    it.allow_credit(dan, 80);
-    let order = || transaction(ann, &[on_credit(dan, ann, 80)]);
-    assert_eq!(it.world.transact_all(ONE, &[order()]), [FloatTooLow]);
-    let is_booked = (0..8).any(|_| {
-        it.world.settle();
-        let both = [transaction(ann, &[leg(dan, ann, 5)]), order()];
-        let codes = it.world.transact_all(ONE, &both);
-        assert_eq!(codes[0], FloatTooLow);
-        // With its loan in place, the order passes at once.
-        assert_eq!(codes[1] == Committed, it.owes(dan) == 80);
-        codes[1] == Committed
-    });
-    assert!(is_booked);
+fn other_claims_do_not_starve_an_order_on_credit() {
+    for is_plain in [true, false] {
+        let (mut it, [ann, dan, ..]) = platform();
+        it.allow_credit(dan, 80);
+        let order = || transaction(ann, &[on_credit(dan, ann, 80)]);
+        assert_eq!(it.world.transact_all(ONE, &[order()]), [FloatTooLow]);
+        let is_booked = (0..8).any(|_| {
+            it.world.settle();
+            let rival = if is_plain { leg(dan, ann, 5) } else { on_credit(dan, ann, 200) };
+            let both = [transaction(ann, &[rival]), order()];
+            let codes = it.world.transact_all(ONE, &both);
+            assert_eq!(codes[0], FloatTooLow);
+            // With its loan in place, the order passes at once.
+            assert_eq!(codes[1] == Committed, it.owes(dan) == 80);
+            codes[1] == Committed
+        });
+        assert!(is_booked);
+    }
 }
