@@ -202,7 +202,10 @@ async fn show(root: &Path, hold: &Earlier, format: Format) -> Result<()> {
     }
     print(format, &rows, &document)?;
     match escrow.filter(|_| format == Format::Table) {
-        Some(it) => print_line!("It is an escrow. A capture or void needs {}.", escrow_words(&it)),
+        Some(it) => print_line!(
+            "It is an escrow. While it is open, a capture or void needs {}.",
+            escrow_words(&it)
+        ),
         None => Ok(()),
     }
 }
