@@ -16,7 +16,7 @@ use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
 const COLUMNS: &[&str] = &["account", "lender", "limit", "debt", "written_off", "currency"];
-const FURTHER: &str = "For a further write-off, add: --written-off-before";
+const ANOTHER: &str = "For another write-off, add: --written-off-before";
 
 #[derive(Debug, Subcommand)]
 pub enum CreditCommand {
@@ -68,7 +68,7 @@ pub async fn run(
     let explain = |code| {
         let sum = client.money(before, asset);
         (is_stale && code == OutcomeCode::RefundedTotalDiffers)
-            .then(|| format!("{sum} is written off so far. {FURTHER} {}", sum.decimal()))
+            .then(|| format!("{sum} is written off so far. {ANOTHER} {}", sum.decimal()))
     };
     definite(client.admin().change_credit(id, change).await.map_err(|it| it.explained(explain)))?;
     let (lender, sums) = match (client.credit_line(id).await.context(DONE)?, change) {
@@ -94,7 +94,7 @@ pub async fn run(
             tell("It was written off before, and was not written off again.");
         }
         if !sums[1].is_zero() {
-            tell(&format!("{FURTHER} {}", written_off.decimal()));
+            tell(&format!("{ANOTHER} {}", written_off.decimal()));
         }
     }
     Ok(())

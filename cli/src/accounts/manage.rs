@@ -29,7 +29,7 @@ pub enum AccountChange {
         /// Selects the placement rules for this purpose: see `placement list`.
         #[arg(long, value_name = "WORD")]
         purpose: Option<AccountName>,
-        /// Keep it on this customer's shard for good, so that one transaction can use both.
+        /// Keep it on this customer's shard permanently, so that one transaction can use both.
         #[arg(long, value_name = "CUSTOMER", conflicts_with = "purpose")]
         beside: Option<Name>,
     },

@@ -26,7 +26,7 @@ pub(crate) struct Floats {
     /// Ascending: the proxies that will request their whole float once.
     refills: Vec<AccountId>,
     /// Ascending by account.
-    grants: Vec<ExchangeGrant>,
+    grants: Vec<KeptGrant>,
     /// Ascending: the proxies that may hold a loan. They pay only from grants, so that no other
     /// payment spends it.
     borrowed: Vec<AccountId>,
@@ -35,12 +35,12 @@ canonical!(Floats {
     interval_ms: Option<u64>,
     is_urgent: bool,
     refills: Vec<AccountId>,
-    grants: Vec<ExchangeGrant>,
+    grants: Vec<KeptGrant>,
     borrowed: Vec<AccountId>,
 });
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct ExchangeGrant {
+struct KeptGrant {
     account: AccountId,
     claimed: Amount,
     /// No settlement sweeps this much.
@@ -51,7 +51,7 @@ struct ExchangeGrant {
     until: Option<TimeMs>,
     on_credit: bool,
 }
-canonical!(ExchangeGrant {
+canonical!(KeptGrant {
     account: AccountId,
     claimed: Amount,
     kept: Amount,
@@ -71,7 +71,7 @@ impl Floats {
         self.grants.binary_search_by_key(&account, |it| it.account)
     }
 
-    fn grant(&self, account: AccountId) -> Option<&ExchangeGrant> {
+    fn grant(&self, account: AccountId) -> Option<&KeptGrant> {
         self.find(account).ok().map(|place| &self.grants[place])
     }
 
@@ -120,7 +120,7 @@ impl Core {
 
     /// Whether an order or a loan keeps the proxy from paying this amount at once.
     pub(crate) fn lacks_grant(&self, proxy: &Proxy, amount: Amount, on_credit: bool) -> bool {
-        let covers = |it: &ExchangeGrant| amount <= it.kept && (on_credit || !it.on_credit);
+        let covers = |it: &KeptGrant| amount <= it.kept && (on_credit || !it.on_credit);
         self.is_grants_only(proxy) && !self.floats.get().grant(proxy.id).is_some_and(covers)
     }
 
@@ -192,7 +192,7 @@ impl UserChain {
             && (!on_credit || floats.borrowed.len() < EXCHANGE_GRANTS_MAX);
         if may_claim && proxy.is_idle() && self.can_request_funds(core) {
             self.send_request(core, number, amount, 1 + usize::from(on_credit));
-            let grant = ExchangeGrant {
+            let grant = KeptGrant {
                 account,
                 claimed: amount,
                 kept: Amount::ZERO,

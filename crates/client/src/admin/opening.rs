@@ -69,7 +69,7 @@ impl Admin<'_> {
             return Err(OperationError::Refused { code: OutcomeCode::Malformed, reason });
         };
         let open = OpenAccount { account: self.client.place_user(&name, asset), asset, owner };
-        // The first step binds the name for good, so the second one must be possible too.
+        // The first step binds the name permanently, so the second one must be possible too.
         for chain in [self.client.chain_of(open.account), self.client.chain_of(other)] {
             if !self.client.has_version_9(chain).await.map_err(not_submitted)? {
                 let reason = format!(
