@@ -183,10 +183,13 @@ impl UserChain {
     ) {
         let (floats, proxy) = (core.floats.get(), self.proxies.row(number));
         let (account, found) = (proxy.id, floats.find(proxy.id));
-        // Other claims would otherwise displace every loan before its order comes again.
-        let keeps_loan = floats.grant(account).is_some_and(|it| it.on_credit && !it.kept.is_zero());
+        // Other claims would otherwise displace every grant before its order comes again. A partly
+        // spent one no longer covers that order.
+        let awaits_order = floats.grant(account).is_some_and(|it| {
+            it.kept == it.claimed && (it.on_credit || core.is_grants_only(proxy))
+        });
         let may_claim = core.rules.version.has_recalls
-            && !keeps_loan
+            && !awaits_order
             && !core.is_exhausted(account, amount, on_credit)
             && (found.is_ok() || floats.grants.len() < EXCHANGE_GRANTS_MAX)
             && (!on_credit || floats.borrowed.len() < EXCHANGE_GRANTS_MAX);

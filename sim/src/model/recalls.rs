@@ -295,7 +295,10 @@ impl Chain {
     }
 
     pub(crate) fn claim(&mut self, id: AccountId, amount: u128, on_credit: bool) {
-        let displaces = self.floats.grants.get(&id).is_some_and(|it| it.on_credit && it.kept > 0);
+        let displaces =
+            self.floats.grants.get(&id).is_some_and(|it| {
+                it.kept == it.claimed && (it.on_credit || self.is_grants_only(id))
+            });
         let may_claim =
             self.version().has_recalls && !displaces && !self.is_exhausted(id, amount, on_credit);
         let markers = 1 + usize::from(on_credit);

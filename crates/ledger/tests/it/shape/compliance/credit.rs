@@ -247,3 +247,15 @@ fn other_claims_do_not_starve_an_order_on_credit() {
         assert!(is_booked);
     }
 }
+
+#[test]
+fn an_order_claims_again_at_once_when_a_smaller_one_has_spent_of_its_grant() {
+    let (mut it, [ann, dan, ..]) = platform();
+    it.allow_credit(dan, 1000);
+    let order = |minor| transaction(ann, &[on_credit(dan, ann, minor)]);
+    assert_eq!(it.world.transact_all(ONE, &[order(80)]), [FloatTooLow]);
+    it.world.settle();
+    assert_eq!(it.world.transact_all(ONE, &[order(5), order(80)]), [Committed, FloatTooLow]);
+    it.world.settle();
+    assert_eq!(it.world.transact_all(ONE, &[order(80)]), [Committed]);
+}
