@@ -37,7 +37,6 @@ impl Replica {
         if self.sealed.is_installing() {
             return true;
         }
-        let mut began_at_ms = now_ms;
         match &mut self.sealed.check {
             None => {
                 let resident: BTreeSet<_> = ledger.resident_sealed().map(|it| it.0.id).collect();
@@ -49,12 +48,16 @@ impl Replica {
             Some(check) if now_ms >= check.job_began_at_ms.saturating_add(CHECK_WAIT_MS_MAX) => {}
             Some(check) if check.pages.iter().all(|it| ledger.has_sealed(it.id)) => return true,
             // The job may wait for a page that has expired, and that no peer has any more.
-            Some(check) => {
-                check.rest.extend(&check.pages);
-                began_at_ms = check.job_began_at_ms;
+            Some(check) if check.pages.iter().any(|it| ledger.has_sealed(it.id)) => {
+                check.pages.retain(|it| ledger.has_sealed(it.id));
+                let (pages, number) = (check.pages.clone(), self.sealed.next_job());
+                self.sealed.check.iter_mut().for_each(|it| it.job = number);
+                self.emit(Effect::Sealed(SealedJob::Check { number, pages }));
+                return true;
             }
+            Some(_) => {}
         }
-        self.check_next_sealed(began_at_ms);
+        self.check_next_sealed();
         self.sealed.check.as_ref().is_some_and(|it| !it.pages.is_empty())
     }
 
@@ -62,7 +65,7 @@ impl Replica {
     pub(crate) fn sealed_are_checked(&mut self, number: u64) {
         if let Some(check) = self.sealed.check.as_mut().filter(|it| it.job == number) {
             check.pages.clear();
-            self.check_next_sealed(self.now_ms());
+            self.check_next_sealed();
         }
     }
 
@@ -70,19 +73,19 @@ impl Replica {
     pub(crate) fn end_sealed_check(&mut self) {
         if let Some(check) = &mut self.sealed.check {
             check.rest.clear();
-            self.check_next_sealed(self.now_ms());
+            self.check_next_sealed();
             self.sealed.check = None;
         }
     }
 
-    fn check_next_sealed(&mut self, began_at_ms: u64) {
+    fn check_next_sealed(&mut self) {
         let Some(mut check) = self.sealed.check.take() else { return };
         let rest = std::iter::from_fn(|| check.rest.pop());
         let kept = rest.filter(|it| self.ledger.has_sealed(it.id));
         let pages: Vec<_> = kept.take(CHECKED_PAGES_MAX).collect();
         // An empty job ends an unfinished one.
         if !pages.is_empty() || !check.pages.is_empty() {
-            (check.job, check.job_began_at_ms) = (self.sealed.next_job(), began_at_ms);
+            (check.job, check.job_began_at_ms) = (self.sealed.next_job(), self.now_ms());
             check.pages.clone_from(&pages);
             self.emit(Effect::Sealed(SealedJob::Check { number: check.job, pages }));
         }
