@@ -254,8 +254,13 @@ fn an_order_claims_again_at_once_when_a_smaller_one_has_spent_of_its_grant() {
     it.allow_credit(dan, 1000);
     let order = |minor| transaction(ann, &[on_credit(dan, ann, minor)]);
     assert_eq!(it.world.transact_all(ONE, &[order(80)]), [FloatTooLow]);
-    it.world.settle();
+    let requested = |it: &Wallets| it.world.ledger(ONE).proxy(&dan).unwrap().requested;
+    let is_granted = (0..8).any(|_| {
+        it.world.settle();
+        requested(&it).is_none()
+    });
+    assert!(is_granted);
     assert_eq!(it.world.transact_all(ONE, &[order(5), order(80)]), [Committed, FloatTooLow]);
-    it.world.settle();
-    assert_eq!(it.world.transact_all(ONE, &[order(80)]), [Committed]);
+    assert_eq!(requested(&it).map(|it| it.get()), Some(80));
+    assert_eq!((it.transact(ann, &[on_credit(dan, ann, 80)]), it.owes(dan)), (Committed, 85));
 }
