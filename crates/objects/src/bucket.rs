@@ -8,7 +8,7 @@ use std::{env, fmt, fs};
 
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, Checksum};
 use object_store::path::Path;
 use object_store::{
     BackoffConfig, ClientOptions, GetOptions, ObjectStore as _, ObjectStoreExt as _, PutMode,
@@ -18,14 +18,14 @@ use serde::Deserialize;
 use tokio::runtime::Runtime;
 
 use crate::location::{BucketLocation, LocationError, is_endpoint, joined};
-use crate::{Backend, Listed};
+use crate::{Backend, Listed, access};
 
 const CONNECT_WAIT: Duration = Duration::from_secs(3);
 /// For one request with its content. An object of 64 MiB then needs half a megabyte a second.
 const REQUEST_WAIT: Duration = Duration::from_secs(120);
 /// For each part of a download, so that a server that hangs does not keep a reader for minutes.
 const READ_WAIT: Duration = Duration::from_secs(10);
-/// Callers repeat by themselves, or tell their own callers that the store is unavailable.
+/// Short, because clients wait for the reads of nodes. See [`crate::ObjectStore::with_patience`].
 const RETRIES_MAX: usize = 2;
 const RETRY_WAIT: Duration = Duration::from_secs(5);
 const DEFAULT_REGION: &str = "us-east-1";
@@ -76,12 +76,14 @@ impl BucketLocation {
     #[must_use]
     pub fn chosen_endpoint(&self) -> Option<String> {
         let endpoint = self.endpoint.clone().or_else(|| variable("AWS_ENDPOINT_URL"));
+        let endpoint = endpoint.or_else(|| variable("AWS_ENDPOINT_URL_S3"));
         endpoint.map(|url| url.trim_end_matches('/').to_owned())
     }
 
     #[must_use]
     pub fn chosen_region(&self) -> String {
         let region = self.region.clone().or_else(|| variable("AWS_REGION"));
+        let region = region.or_else(|| variable("AWS_DEFAULT_REGION"));
         region.unwrap_or_else(|| DEFAULT_REGION.to_owned())
     }
 }
@@ -90,8 +92,6 @@ impl Bucket {
     pub(crate) fn open(location: &BucketLocation) -> Result<Self, String> {
         // It fails only if the process has a provider already, which is then the same.
         drop(rustls::crypto::ring::default_provider().install_default());
-        let Credentials { access_key_id, secret_access_key, session_token } =
-            location.read_credentials()?;
         let options = ClientOptions::new()
             .with_allow_http(true)
             .with_connect_timeout(CONNECT_WAIT)
@@ -101,15 +101,16 @@ impl Bucket {
             max_retries: RETRIES_MAX,
             retry_timeout: RETRY_WAIT,
         };
-        let mut builder = AmazonS3Builder::new()
+        let mut builder = access::builder(location)?
             .with_bucket_name(&location.bucket)
             .with_region(location.chosen_region())
-            .with_access_key_id(access_key_id)
-            .with_secret_access_key(secret_access_key)
+            .with_disable_bulk_delete(true)
             .with_client_options(options)
             .with_retry(retry);
-        if let Some(token) = session_token {
-            builder = builder.with_token(token);
+        // Object Lock demands a checksum, and some other servers refuse one.
+        let is_amazon = location.chosen_endpoint().is_none_or(|it| it.contains(".amazonaws.com"));
+        if location.checksum.unwrap_or(is_amazon) {
+            builder = builder.with_checksum_algorithm(Checksum::SHA256);
         }
         if let Some(endpoint) = location.chosen_endpoint() {
             if !is_endpoint(&endpoint) {
@@ -254,6 +255,12 @@ fn reason(error: &object_store::Error) -> String {
     }
 }
 
-fn variable(name: &str) -> Option<String> {
+/// Whether the server asks for the request to be repeated. `object_store` has the status only as text.
+pub(crate) fn is_busy(reason: &str) -> bool {
+    let status = reason.split_once("status code: ").and_then(|(_, rest)| rest.get(..3));
+    matches!(status, Some("408" | "429" | "500" | "502" | "503" | "504"))
+}
+
+pub(crate) fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }

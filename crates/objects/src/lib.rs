@@ -7,17 +7,22 @@
 //!   whose file system is not mounted looks empty. So a caller that knows of an object must take its
 //!   absence for a fault.
 //! - [`ObjectStore::put_new`] never replaces an object: a bucket is probed before the first such write.
-//! - A bucket is contacted only with credentials that the operator has given.
+//! - A bucket is contacted only with credentials or a role that the operator has named.
 //!
 //! Every call blocks. In an async task, use `spawn_blocking`.
 
+mod access;
 mod bucket;
 mod directory;
 mod encryption;
 mod location;
+#[cfg(test)]
+mod tests;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -27,6 +32,10 @@ pub use crate::bucket::Credentials;
 use crate::directory::Directory;
 pub use crate::encryption::{EncryptionKey, KeyError, Undecryptable};
 pub use crate::location::{BucketLocation, Location, LocationError};
+
+/// Between attempts while a bucket is busy.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// A store did not do what was asked. A failed write may have happened all the same.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -51,6 +60,9 @@ pub struct Listed {
 pub struct ObjectStore {
     location: Location,
     backend: Arc<dyn Backend>,
+    patience: Duration,
+    /// The last call ended with a busy bucket. Those that clean up after it do not wait again.
+    has_given_up: Arc<AtomicBool>,
 }
 
 /// Names are checked before. An error is its reason.
@@ -80,7 +92,14 @@ impl ObjectStore {
                     .map_err(|reason| ObjectError { place: location.place_of(""), reason })?,
             ),
         };
-        Ok(Self { location: location.clone(), backend })
+        let (patience, has_given_up) = (Duration::ZERO, Arc::default());
+        Ok(Self { location: location.clone(), backend, patience, has_given_up })
+    }
+
+    /// Repeats each call for this long while a bucket throttles it or reports a passing fault.
+    #[must_use]
+    pub fn with_patience(self, patience: Duration) -> Self {
+        Self { patience, ..self }
     }
 
     #[must_use]
@@ -121,7 +140,8 @@ impl ObjectStore {
     /// # Errors
     /// [`ObjectError`].
     pub fn put(&self, name: &str, content: impl Into<Bytes>) -> Result<(), ObjectError> {
-        self.on(name, |backend| backend.put(name, content.into()))
+        let content: Bytes = content.into();
+        self.on(name, |backend| backend.put(name, content.clone()))
     }
 
     /// Creates an object. If it exists, it stays as it is, and the result is `false`. Of several
@@ -132,7 +152,8 @@ impl ObjectStore {
     /// [`ObjectError`].
     pub fn put_new(&self, name: &str, content: impl Into<Bytes>) -> Result<bool, ObjectError> {
         self.require_conditional_writes()?;
-        self.on(name, |backend| backend.put_new(name, content.into()))
+        let content: Bytes = content.into();
+        self.on(name, |backend| backend.put_new(name, content.clone()))
     }
 
     /// Probes a bucket by writing a hidden object, until one probe has passed.
@@ -140,7 +161,7 @@ impl ObjectStore {
     /// # Errors
     /// [`ObjectError`] if that write fails.
     pub fn has_conditional_writes(&self) -> Result<bool, ObjectError> {
-        self.backend.has_conditional_writes().map_err(|reason| {
+        self.repeat(|backend| backend.has_conditional_writes()).map_err(|reason| {
             self.error("", format!("a test of conditional writes (If-None-Match) failed: {reason}"))
         })
     }
@@ -165,7 +186,7 @@ impl ObjectStore {
     /// [`ObjectError`].
     pub fn list(&self, folder: &str) -> Result<Vec<Listed>, ObjectError> {
         let mut listed = match folder {
-            "" => self.backend.list("").map_err(|reason| self.error("", reason))?,
+            "" => self.repeat(|it| it.list("")).map_err(|reason| self.error("", reason))?,
             folder => self.on(folder, |backend| backend.list(folder))?,
         };
         listed.sort_unstable();
@@ -183,12 +204,26 @@ impl ObjectStore {
     fn on<T>(
         &self,
         name: &str,
-        call: impl FnOnce(&dyn Backend) -> Result<T, String>,
+        call: impl Fn(&dyn Backend) -> Result<T, String>,
     ) -> Result<T, ObjectError> {
         if !is_name(name) {
             return Err(self.error("", format!("{name:?} is no name of an object")));
         }
-        call(&*self.backend).map_err(|reason| self.error(name, reason))
+        self.repeat(call).map_err(|reason| self.error(name, reason))
+    }
+
+    fn repeat<T>(&self, call: impl Fn(&dyn Backend) -> Result<T, String>) -> Result<T, String> {
+        let began = Instant::now();
+        loop {
+            let result = call(&*self.backend);
+            let is_busy = result.as_ref().is_err_and(|reason| bucket::is_busy(reason));
+            let waited = began.elapsed();
+            if !is_busy || waited >= self.patience || self.has_given_up.load(Ordering::Relaxed) {
+                self.has_given_up.store(is_busy, Ordering::Relaxed);
+                return result;
+            }
+            std::thread::sleep(waited.clamp(PAUSE_MIN, PAUSE_MAX));
+        }
     }
 
     fn error(&self, name: &str, reason: String) -> ObjectError {

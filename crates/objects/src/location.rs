@@ -16,7 +16,7 @@ pub enum Location {
     Bucket(BucketLocation),
 }
 
-/// It contains no secret. What it leaves out is taken from the usual `AWS_` variables.
+/// It contains no secret. What it leaves out is taken from `AWS_` variables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BucketLocation {
     pub bucket: String,
@@ -27,6 +27,12 @@ pub struct BucketLocation {
     pub region: Option<String>,
     /// A TOML file with `access_key_id` and `secret_access_key`.
     pub credentials: Option<PathBuf>,
+    /// A cloud role instead of credentials: `ec2`, `ecs`, `eks` or `web-identity`.
+    pub role: Option<String>,
+    /// The URL of the metadata service, for `ec2`. It has no default.
+    pub metadata: Option<String>,
+    /// Whether writes carry a checksum. By default only those to Amazon do.
+    pub checksum: Option<bool>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -41,7 +47,8 @@ pub enum LocationError {
         "a prefix has only letters, digits and -_.= between slashes, and no part begins with a dot"
     )]
     Prefix,
-    #[error("a bucket has the options endpoint, region and credentials, but not {0:?}")]
+    #[error("a bucket has the options endpoint, region, credentials, role, metadata and \
+         checksum=true|false, but not {0:?}")]
     Option(String),
     #[error("an endpoint is https://HOST or http://HOST, with or without a port")]
     Endpoint,
@@ -99,10 +106,14 @@ impl fmt::Display for Location {
         formatter.write_str(&self.place_of(""))?;
         let Self::Bucket(bucket) = self else { return Ok(()) };
         let credentials = bucket.credentials.as_ref().map(|path| path.display().to_string());
+        let checksum = bucket.checksum.map(|it| it.to_string());
         let options = [
             ("endpoint", &bucket.endpoint),
             ("region", &bucket.region),
             ("credentials", &credentials),
+            ("role", &bucket.role),
+            ("metadata", &bucket.metadata),
+            ("checksum", &checksum),
         ];
         let given = options.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
         for (index, (name, value)) in given.enumerate() {
@@ -150,10 +161,16 @@ fn parse_bucket(text: &str) -> Result<BucketLocation, LocationError> {
     };
     for (name, value) in form_urlencoded::parse(options.as_bytes()) {
         match &*name {
-            "endpoint" if !is_endpoint(&value) => return Err(LocationError::Endpoint),
+            "endpoint" | "metadata" if !is_endpoint(&value) => return Err(LocationError::Endpoint),
             "endpoint" => location.endpoint = Some(value.into_owned()),
             "region" => location.region = Some(value.into_owned()),
             "credentials" => location.credentials = Some(value.into_owned().into()),
+            "role" => location.role = Some(value.into_owned()),
+            "metadata" => location.metadata = Some(value.into_owned()),
+            "checksum" => {
+                let wrong = |_| LocationError::Option(format!("checksum={value}"));
+                location.checksum = Some(value.parse::<bool>().map_err(wrong)?);
+            }
             _ => return Err(LocationError::Option(name.into_owned())),
         }
     }
@@ -178,6 +195,7 @@ mod tests {
             "/srv/backup",
             "old blocks/a://b",
             "s3://bank",
+            "s3://bank?role=ec2&metadata=http://127.0.0.1:1&checksum=false",
             "s3://bank/a/b?endpoint=http://127.0.0.1:8333&region=eu&credentials=/etc/a%26b c.toml",
         ] {
             assert_eq!(text.parse::<Location>().unwrap().to_string(), text);

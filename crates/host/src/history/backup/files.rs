@@ -23,6 +23,8 @@ use super::{BackupError, at, system};
 const KEY_PURPOSE: &str = "tributary backup 1 encryption key";
 const LOCK: &str = "lock";
 const ZSTD_LEVEL: i32 = 3;
+/// For a bucket that throttles. A command that gives up may have to start over.
+const BUSY_WAIT: std::time::Duration = std::time::Duration::from_secs(180);
 /// Most bytes of a compressed file's content. Writers end a file far below it.
 const CONTENT_BYTES_MAX: u64 = 256 << 20;
 
@@ -63,7 +65,7 @@ impl Backup {
     /// [`BackupError::Io`], [`BackupError::NoKey`], [`BackupError::Store`].
     pub fn open_at(location: &Location, key_file: &Path) -> Result<Self, BackupError> {
         let key = EncryptionKey::read(key_file, KEY_PURPOSE)?;
-        Ok(Self { store: ObjectStore::open(location)?, key })
+        Ok(Self { store: ObjectStore::open(location)?.with_patience(BUSY_WAIT), key })
     }
 
     /// Creates the directory. Others cannot add blocks to it until the file is dropped. A bucket has
