@@ -111,6 +111,27 @@ fn commands_make_and_move_keys_and_overwrite_none() {
 }
 
 #[test]
+fn a_strict_device_takes_keys_and_a_restart_repeats_no_wrong_pin() {
+    let Some((device, mut cluster)) = Device::with_cluster() else { return };
+    cluster.environment.push(("STATE_DIRECTORY", device.file(".")));
+    device.write("fault", "yubihsm");
+    let (uri, seed) = (device.uri("a"), device.file("seed"));
+    cluster.says(&format!("keys new {uri}"), 1, &["key device"]);
+    let made = cluster.run(&["keys", "new", &format!("{uri}&x-wrappable=true")]);
+    let public = cluster.run(&["keys", "new", &seed]);
+    assert_eq!(cluster.run(&["keys", "move", &seed, "--device", &device.uri("b")]), public);
+
+    let logins = device.logins();
+    device.write("pin", "mistyped");
+    for _ in 0..3 {
+        cluster.says(&format!("keys show {uri}"), 1, &["has refused the PIN"]);
+    }
+    assert_eq!(device.logins(), logins + 1);
+    device.write("pin", PIN);
+    assert_eq!(cluster.run(&["keys", "show", &uri]), made);
+}
+
+#[test]
 fn a_router_whose_device_fails_executes_nothing_reads_on_and_recovers() {
     let Some((device, cluster)) = Device::with_cluster() else { return };
     cluster.start(SMALL);

@@ -1,9 +1,12 @@
 //! A session with the token that a URI names. Every call here can block for ever.
 //!
 //! A token locks itself after a few wrong PINs. So a process logs in to it once at a time, repeats a
-//! refused PIN only after its file has changed, and never uses a token's last attempt.
+//! refused PIN only after its file has changed, and never uses a token's last attempt. A service
+//! remembers a refusal across restarts.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::path::PathBuf;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -13,6 +16,7 @@ use cryptoki::mechanism::eddsa::{EddsaParams, EddsaSignatureScheme};
 use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass, ObjectHandle};
 use cryptoki::session::{Session, UserType};
 use cryptoki::slot::TokenInfo;
+use tributary_files::PRIVATE_MODE;
 use tributary_types::{Hash, PublicKey, Signature, SigningKey};
 
 use crate::library::{Library, reason};
@@ -21,8 +25,11 @@ use crate::uri::{KeyUri, Pin};
 
 /// The object identifier 1.3.101.112 in DER.
 const ED25519: [u8; 5] = [0x06, 0x03, 0x2b, 0x65, 0x70];
+/// The same curve as a printable string, which is the only form that a YubiHSM 2 takes.
+const ED25519_NAME: &[u8] = b"\x13\x0cedwards25519";
 /// What precedes 32 bytes in a DER octet string.
 const POINT_PREFIX: [u8; 2] = [0x04, 0x20];
+const EDWARDS: Attribute = Attribute::KeyType(KeyType::EC_EDWARDS);
 const WRONG_PIN: &str = "the token has refused the PIN";
 const NO_KEY: &str = "the token has no such Ed25519 key pair";
 
@@ -117,44 +124,57 @@ impl Token {
     }
 
     pub fn generate(&self) -> Result<(), String> {
-        let (public, private) = self.templates();
-        let mechanism = Mechanism::EccEdwardsKeyPairGen;
-        self.session.generate_key_pair(&mechanism, &public, &private).map(drop).map_err(reason)
+        with_curve(|curve| {
+            let (mut public, private) = self.templates();
+            public.push(curve);
+            self.session.generate_key_pair(&Mechanism::EccEdwardsKeyPairGen, &public, &private)
+        })
     }
 
     pub fn import(&self, seed: [u8; 32]) -> Result<(), String> {
         let (mut public, mut private) = self.templates();
-        private.extend([Attribute::EcParams(ED25519.into()), Attribute::Value(seed.into())]);
-        self.session.create_object(&private).map_err(reason)?;
+        let create = |half: &[Attribute]| {
+            with_curve(|curve| self.session.create_object(&[half, &[curve][..]].concat()))
+        };
+        private.push(Attribute::Value(seed.into()));
+        create(&private)?;
         // Some devices add the public half by themselves.
         if self.find(ObjectClass::PUBLIC_KEY)?.is_none() {
             let key = SigningKey::from_seed(seed).public();
             public.push(Attribute::EcPoint([&POINT_PREFIX[..], key.as_bytes()].concat()));
-            self.session.create_object(&public).map_err(reason)?;
+            create(&public)?;
         }
         Ok(())
     }
 
     /// For the public and the private half of a new pair.
     fn templates(&self) -> (Vec<Attribute>, Vec<Attribute>) {
-        use Attribute::{EcParams, Extractable, Private, Sensitive, Sign, Verify};
+        use Attribute::{Extractable, Private, Sensitive, Sign, Verify};
         let mut public = self.name(ObjectClass::PUBLIC_KEY);
-        public.extend([Private(false), Verify(true), EcParams(ED25519.into())]);
+        public.extend([Private(false), Verify(true), EDWARDS]);
         let mut private = self.name(ObjectClass::PRIVATE_KEY);
-        private.extend([Private(true), Sign(true), Sensitive(true), Extractable(false)]);
+        private.extend([Private(true), Sign(true), Sensitive(true), EDWARDS]);
+        private.push(Extractable(self.uri.is_wrappable));
         (public, private)
     }
 
     fn name(&self, class: ObjectClass) -> Vec<Attribute> {
-        let kind = Attribute::KeyType(KeyType::EC_EDWARDS);
-        let mut all = vec![Attribute::Class(class), kind, Attribute::Token(true)];
+        let mut all = vec![Attribute::Class(class), Attribute::Token(true)];
         all.extend(self.uri.label.clone().map(Attribute::Label));
         all.extend(self.uri.id.clone().map(Attribute::Id));
         all
     }
 
     fn find(&self, class: ObjectClass) -> Result<Option<ObjectHandle>, String> {
-        match self.session.find_objects(&self.name(class)).map_err(reason)?.as_slice() {
+        // A YubiHSM 2 cannot search by this key type.
+        let mut found = Vec::new();
+        for key in self.session.find_objects(&self.name(class)).map_err(reason)? {
+            let kind = self.session.get_attributes(key, &[AttributeType::KeyType]);
+            if kind.map_err(reason)?.contains(&EDWARDS) {
+                found.push(key);
+            }
+        }
+        match found.as_slice() {
             [] => Ok(None),
             [only] => Ok(Some(*only)),
             _ => Err("several keys match: give both object= and id= in the URI".to_owned()),
@@ -175,6 +195,11 @@ impl Token {
         if self.info.user_pin_final_try() {
             return Err("one more wrong PIN locks the token: log in with its maker's tool".into());
         }
+        let mark = self.refusal_mark(attempt.1);
+        if let Some(mark) = mark.as_ref().filter(|it| it.exists()) {
+            let mark = mark.display();
+            return Err(format!("{WRONG_PIN}: correct it, and if it is in the URI, also remove {mark}"));
+        }
         let token = description(&self.info).map(str::to_owned);
         let began = begin_login(&token, &attempt)?;
         let result = self.session.login(UserType::User, Some(&attempt.0.as_str().into()));
@@ -189,11 +214,38 @@ impl Token {
                 _,
             )) => {
                 logins.refused.push(attempt);
+                if let Some(mark) = mark {
+                    tributary_files::replace(&mark, format!("{}\n", self.uri), PRIVATE_MODE)
+                        .map_err(|error| format!("{WRONG_PIN}, and {}: {error}", mark.display()))?;
+                }
                 Err(WRONG_PIN.to_owned())
             }
             result => result.map_err(reason),
         }
     }
+
+    /// The file that records a refusal. Nothing in it derives from the PIN, which may be nearly right.
+    fn refusal_mark(&self, written: Option<SystemTime>) -> Option<PathBuf> {
+        let folder = std::env::split_paths(&std::env::var_os("STATE_DIRECTORY")?).next()?;
+        let attempt = (description(&self.info), self.uri.to_string(), written);
+        let name = BuildHasherDefault::<DefaultHasher>::default().hash_one(attempt);
+        Some(folder.join(format!("refused-pin-{name:016x}")))
+    }
+}
+
+/// Tries the curve's name if the device refuses its identifier.
+fn with_curve<T>(create: impl Fn(Attribute) -> Result<T, Error>) -> Result<(), String> {
+    let result = match create(Attribute::EcParams(ED25519.into())) {
+        Err(Error::Pkcs11(
+            RvError::CurveNotSupported
+            | RvError::AttributeValueInvalid
+            | RvError::DomainParamsInvalid
+            | RvError::TemplateInconsistent,
+            _,
+        )) => create(Attribute::EcParams(ED25519_NAME.into())),
+        result => result,
+    };
+    result.map(drop).map_err(reason)
 }
 
 fn read_pin(path: &std::path::Path) -> std::io::Result<Attempt> {

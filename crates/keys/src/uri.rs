@@ -16,9 +16,10 @@ const SCHEME: &str = "pkcs11:";
 const URI_BYTES_MAX: usize = 4_096;
 const PIN_VALUE: &str = "pin-value";
 const PUBLIC_KEY: &str = "x-public-key";
+const WRAPPABLE: &str = "x-wrappable";
 const IN_PATH: &[&str] =
     &["token", "manufacturer", "model", "serial", "slot-id", "object", "id", "type"];
-const IN_QUERY: &[&str] = &["module-path", "pin-source", PIN_VALUE, PUBLIC_KEY];
+const IN_QUERY: &[&str] = &["module-path", "pin-source", PIN_VALUE, PUBLIC_KEY, WRAPPABLE];
 
 /// A key in a device. `Display` and `Debug` show only the part before the `?`.
 #[derive(Clone)]
@@ -33,6 +34,8 @@ pub struct KeyUri {
     pub(crate) pin: Option<Pin>,
     /// With it, a process starts while the device is away.
     pub(crate) public: Option<PublicKey>,
+    /// A new key may leave the device under a wrapping key.
+    pub(crate) is_wrappable: bool,
 }
 
 #[derive(Clone)]
@@ -112,6 +115,7 @@ impl FromStr for KeyUri {
             id,
             pin,
             public: all.parsed(PUBLIC_KEY, "64 hexadecimal digits")?,
+            is_wrappable: all.parsed(WRAPPABLE, "true or false")?.unwrap_or(false),
         })
     }
 }
