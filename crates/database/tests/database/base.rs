@@ -137,6 +137,7 @@ fn no_password_is_shown() {
         ("'postgres://u:secret@db.invalid:1/x?password=secret'", "PostgreSQL at db.invalid:1/x"),
         ("'postgres://u:1/secret@db.invalid/x'", "must have the form"),
         ("'postgres://u:secret#@db.invalid/x'", "must have the form"),
+        ("'postgres://u:secret@a.invalid:1,b.invalid:1/x'", "follows the primary"),
         ("'mysql://u:secret@db.invalid/x'", "must have the form"),
         ("'postgres://db.invalid/x?pasword=secret'", "only have the parameters"),
         ("postgres://u:secret@db.invalid/x", "database.toml"),
