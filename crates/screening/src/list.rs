@@ -1,4 +1,4 @@
-//! Reads `sdn.csv` and `alt.csv` as OFAC publishes them.
+//! Reads `sdn.csv`, `alt.csv` and `sdn_comments.csv` as OFAC publishes them.
 //!
 //! The files have no header, write `-0- ` for an empty field, and end with the byte 0x1A. A row that
 //! cannot be read is an error, and so is a truncated file, because a list with gaps would clear the
@@ -17,6 +17,9 @@ pub const LIST_BYTES_MAX: usize = 64 << 20;
 pub const ENTRIES_MAX: usize = 500_000;
 const ENTRY_FIELDS: usize = 12;
 const ALIAS_FIELDS: usize = 5;
+const COMMENT_FIELDS: usize = 2;
+/// OFAC cuts remarks after this many characters, also within a word.
+const REMARKS_CUT: usize = 1_000;
 const EMPTY: &str = "-0-";
 const END_OF_FILE: u8 = 0x1a;
 const TRUNCATED: &str = "so it seems truncated: download it again. If you know that it is \
@@ -69,7 +72,7 @@ impl List {
     /// From the bytes of `sdn.csv`.
     pub fn parse(sdn: &[u8]) -> Result<Self, ListError> {
         let mut list = Self { entries: BTreeMap::new(), name_count: 0, has_end_marks: false };
-        list.has_end_marks = for_each_row(sdn, ("sdn.csv", ENTRY_FIELDS), |number, fields| {
+        list.has_end_marks = for_each_row(sdn, ("sdn.csv", ENTRY_FIELDS), |number, fields, _| {
             let kind = match fields[2].to_ascii_lowercase().as_str() {
                 "individual" => Kind::Person,
                 "vessel" => Kind::Vessel,
@@ -88,8 +91,22 @@ impl List {
 
     /// Adds the bytes of `alt.csv`.
     pub fn with_aliases(mut self, alt: &[u8]) -> Result<Self, ListError> {
-        self.has_end_marks &= for_each_row(alt, ("alt.csv", ALIAS_FIELDS), |number, fields| {
+        self.has_end_marks &= for_each_row(alt, ("alt.csv", ALIAS_FIELDS), |number, fields, _| {
             self.add_name(number, &fields[3])
+        })?;
+        Ok(self)
+    }
+
+    /// Adds the bytes of `sdn_comments.csv`, which has the rest of long remarks.
+    pub fn with_comments(mut self, comments: &[u8]) -> Result<Self, ListError> {
+        for_each_row(comments, ("sdn_comments.csv", COMMENT_FIELDS), |number, fields, raw| {
+            let remarks = &mut self.entry(number)?.remarks;
+            // A blank on either side of the cut was trimmed.
+            if remarks.chars().nth(REMARKS_CUT - 1).is_none() || raw[1].starts_with(b" ") {
+                remarks.push(' ');
+            }
+            remarks.push_str(&fields[1]);
+            Ok(())
         })?;
         Ok(self)
     }
@@ -109,10 +126,14 @@ impl List {
         self.has_end_marks
     }
 
+    fn entry(&mut self, number: u32) -> Result<&mut Entry, String> {
+        let unknown = || format!("the list has no entry {number}: are both files of the same day?");
+        self.entries.get_mut(&number).ok_or_else(unknown)
+    }
+
     fn add_name(&mut self, number: u32, name: &str) -> Result<(), String> {
         Name::new(name).map_err(|error: NameError| error.to_string())?;
-        let unknown = || format!("the list has no entry {number}: are both files of the same day?");
-        self.entries.get_mut(&number).ok_or_else(unknown)?.names.push(name.to_owned());
+        self.entry(number)?.names.push(name.to_owned());
         self.name_count += 1;
         if self.name_count > ENTRIES_MAX { Err(ListError::TooLarge.to_string()) } else { Ok(()) }
     }
@@ -145,11 +166,11 @@ impl Kind {
     }
 }
 
-/// `take` gets the entry's number and all fields. Returns whether the file has its end mark.
+/// `take` gets the entry's number, its fields and the raw row. Returns whether there is an end mark.
 fn for_each_row(
     bytes: &[u8],
     (file, field_count): (&str, usize),
-    mut take: impl FnMut(u32, &[String]) -> Result<(), String>,
+    mut take: impl FnMut(u32, &[String], &ByteRecord) -> Result<(), String>,
 ) -> Result<bool, ListError> {
     if bytes.len() > LIST_BYTES_MAX {
         return Err(ListError::TooLarge);
@@ -185,11 +206,12 @@ fn for_each_row(
         is_from_ofac.get_or_insert_with(|| record.iter().all(|it| !matches!(it, b"" | b"-0-")));
         let fields: Vec<_> = record.iter().map(text_of).collect();
         let number = fields[0].parse().map_err(|_| wrong("it begins with no number".to_owned()))?;
-        take(number, &fields).map_err(wrong)?;
+        take(number, &fields, &record).map_err(wrong)?;
         last_line = Some(line);
     }
     let line = last_line.ok_or(ListError::Empty)?;
-    if is_from_ofac == Some(true) && !has_end_mark {
+    // Comments name no party, so a missing row clears nobody.
+    if field_count != COMMENT_FIELDS && is_from_ofac == Some(true) && !has_end_mark {
         let reason = format!("OFAC's end mark 0x1A is missing after this row, {TRUNCATED}");
         return Err(LineError { line, reason }.into());
     }

@@ -63,6 +63,17 @@ fn a_listed_party_is_found_in_any_script_and_spelling() {
 }
 
 #[test]
+fn long_remarks_continue_in_the_comments() {
+    let start = "x".repeat(999);
+    for (last, rest) in [("a", "b"), (" ", "b"), ("a", " b")] {
+        let sdn = String::from_utf8_lossy(SDN).replace("DOB 1960.", &format!("{start}{last}"));
+        let list = List::parse(sdn.replace('\u{fffd}', "E").as_bytes()).unwrap();
+        let list = list.with_comments(format!("7,\"{rest}\"\r\n").as_bytes()).unwrap();
+        assert_eq!(list.entries().next().unwrap().remarks, format!("{start}{last}{rest}"));
+    }
+}
+
+#[test]
 fn a_wrong_file_is_refused_and_a_changed_entry_has_another_fingerprint() {
     let list = List::parse(SDN).unwrap();
     let error = |result: Result<List, _>| {

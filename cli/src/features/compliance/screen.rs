@@ -44,6 +44,9 @@ pub struct ScreenArguments {
     /// OFAC's alt.csv of the same day.
     #[arg(long, value_name = "FILE")]
     aliases: Option<PathBuf>,
+    /// OFAC's sdn_comments.csv of the same day, which has the rest of long remarks.
+    #[arg(long, value_name = "FILE")]
+    comments: Option<PathBuf>,
     /// The lowest score of a hit, from 60 to 100.
     #[arg(long, default_value_t = THRESHOLD_DEFAULT, value_parser = clap::value_parser!(u8).range(i64::from(THRESHOLD_MIN)..=100))]
     threshold: u8,
@@ -107,7 +110,11 @@ fn read_list(arguments: &ScreenArguments) -> Result<List> {
         Ok(bytes)
     };
     let list = read(&arguments.list).and_then(|it| Ok(List::parse(&it)?));
-    let list = list.with_context(|| place(&arguments.list))?;
+    let mut list = list.with_context(|| place(&arguments.list))?;
+    if let Some(path) = &arguments.comments {
+        let bytes = read(path).with_context(|| place(path))?;
+        list = list.with_comments(&bytes).with_context(|| place(path))?;
+    }
     let Some(path) = &arguments.aliases else {
         tell("warning: without --aliases, a party is found only under its main name.");
         return Ok(list);
