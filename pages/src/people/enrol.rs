@@ -46,8 +46,9 @@ pub async fn enrol(State(site): State<Arc<Site>>, request: Request) -> Outcome {
 
 async fn page(site: &Site, invitation: &str, secret: &CodeSecret, error: Option<&str>) -> Outcome {
     let (name, secret) = (site.api.invited(invitation).await?, secret.to_base32());
-    let address =
-        format!("otpauth://totp/Tributary:{}?secret={secret}&issuer=Tributary", encoded(&name));
+    let client = &site.api.client;
+    let cluster = format!("{} {:.8}", client.genesis().cluster, client.cluster().to_string());
+    let address = code_address(&cluster, &client.institution().to_string(), &name, &secret);
     let content = html! {
         h1 { "Set up your access" }
         form.stack method="post" action="/app/enrol" {
@@ -71,6 +72,13 @@ async fn page(site: &Site, invitation: &str, secret: &CodeSecret, error: Option<
     Ok(frame::plain(status, "Set up your access", None, &content))
 }
 
+/// An authenticator may replace an entry that has the same issuer and name.
+fn code_address(cluster: &str, institution: &str, name: &str, secret: &str) -> String {
+    let issuer = format!("Tributary {cluster} institution {institution}").replace(':', " ");
+    let [issuer, name] = [issuer.as_str(), name].map(|it| encoded(it).replace('+', "%20"));
+    format!("otpauth://totp/{issuer}:{name}?secret={secret}&issuer={issuer}")
+}
+
 /// Black on white, also in the dark look.
 fn picture(code: &QrCode) -> Markup {
     let modules = (0..code.size()).flat_map(|y| (0..code.size()).map(move |x| (x, y)));
@@ -84,5 +92,15 @@ fn picture(code: &QrCode) -> Markup {
             rect width=(side) height=(side) fill="#fff" {}
             path d=(path) fill="#000" {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_issuer_of_codes_names_cluster_and_institution() {
+        let issuer = "Tributary%20a%20b%26%20institution%202";
+        let expected = format!("otpauth://totp/{issuer}:ann?secret=S&issuer={issuer}");
+        assert_eq!(super::code_address("a:b&", "2", "ann", "S"), expected);
     }
 }
