@@ -29,7 +29,7 @@ use tributary_chain::{
 };
 use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt, TimeMs};
 
-use crate::execute::block::{Block, block_time};
+use crate::execute::block::{Block, block_time, leap_time};
 use crate::execute::owners::{
     BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier,
 };
@@ -72,9 +72,21 @@ impl Ledger {
     }
 
     /// The time of a block with these clock reports, after a block of the time `previous`.
+    /// An empty block can be later: see [`Ledger::time_of`].
     #[must_use]
     pub fn time_after(&self, previous: TimeMs, clocks: &[ClockReport]) -> TimeMs {
         block_time(previous, clocks, &self.validators().numbers, self.parameters().time_step_ms_max)
+    }
+
+    /// The time of a block with this body, after a block of the time `previous`.
+    #[must_use]
+    pub fn time_of(&self, previous: TimeMs, body: &Body) -> TimeMs {
+        let time = self.time_after(previous, &body.clocks);
+        if !self.core.rules.version.leaps_in_time || !body.is_time_only() {
+            return time;
+        }
+        let step_ms_max = self.parameters().time_step_ms_max;
+        time.max(leap_time(previous, &body.clocks, &self.validators().numbers, step_ms_max))
     }
 
     /// As [`Ledger::execute_with`], or as [`Ledger::execute_own`] without `verify_batches`.
@@ -88,7 +100,7 @@ impl Ledger {
         if self.epochs().awaited.is_some() {
             return self.execute_while_awaiting(body, body_root);
         }
-        let time = self.time_after(self.header.time, &body.clocks);
+        let time = self.time_of(self.header.time, body);
         let body_outcomes = body.batches.iter().map(Batch::outcome_count).sum();
         let mut block = Block::new(self.header.height.next(), time, body_outcomes);
         self.begin_block(time);

@@ -106,6 +106,7 @@ pub struct Parameters {
     /// How far the time in a payment's id may be after block time. A later id is `from_future`.
     pub id_window_ahead_ms: u64,
     /// Most that block time advances in one block.
+    /// From protocol version 9, an empty block can take 10,000 such steps.
     pub time_step_ms_max: u64,
     /// A user chain stops settling while the HF chain has not acknowledged this many of its
     /// statements.

@@ -45,6 +45,8 @@ pub const RULES_WITH_ESCROWS: u64 = 9;
 pub const RULES_WITH_STATED_NODES: u64 = 9;
 /// The first version with transactions, reversals and credit lines.
 pub const RULES_WITH_TRANSACTIONS: u64 = 9;
+/// The first version under which an empty block catches up with the clocks after a long pause.
+pub const RULES_WITH_TIME_LEAPS: u64 = 9;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -138,6 +140,8 @@ pub(crate) struct RulesVersion {
     /// Chains tell each other their versions. A message of later rules waits in its channel, and
     /// one that release 0.2 could not decode is tried again.
     pub(crate) has_greetings: bool,
+    /// A block without batches and deliveries can advance time by many steps.
+    pub(crate) leaps_in_time: bool,
 }
 
 impl RulesVersion {
@@ -186,6 +190,7 @@ impl RulesVersion {
             cancels_lost_chains: version >= RULES_WITH_RECOVERY,
             pauses_clearing: version >= RULES_WITH_RECOVERY,
             has_greetings: version >= RULES_WITH_GREETINGS,
+            leaps_in_time: version >= RULES_WITH_TIME_LEAPS,
         }
     }
 }

@@ -25,7 +25,7 @@ impl Replica {
         if self.engine.is_bft() {
             self.duties.epoch_start = Some(start);
         } else if !self.is_stopped() && self.accepts_requests() && self.in_flight.is_empty() {
-            self.propose(body_of(start), self.ledger.header().time);
+            self.propose(body_of(start));
         }
         Ok(())
     }

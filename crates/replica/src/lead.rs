@@ -276,8 +276,8 @@ impl Replica {
         }
         match self.validator_duty() {
             Some(Duty::Propose(step)) => {
-                let Some((present, clocks)) = self.present() else { return false };
-                return self.propose(Gathered::without_requests(clocks, Some(step)), present);
+                let Some((_, clocks)) = self.present() else { return false };
+                return self.propose(Gathered::without_requests(clocks, Some(step)));
             }
             Some(Duty::HoldBlocksBack) => return false,
             None if self.awaits_certificate() => return false,
@@ -296,16 +296,16 @@ impl Replica {
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
         // A block advances time by a bounded step. Catch up first, or new ids would seem to be from the future.
         if needs_state_root || has_requests && present > self.expected_time.plus_ms(step_ms_max) {
-            return self.propose(Gathered::without_requests(clocks, None), present);
+            return self.propose(Gathered::without_requests(clocks, None));
         }
         let is_interval_over = self.next_block_in() == Some(Duration::ZERO);
         if has_requests && (idle || is_interval_over || self.pending.fills_a_block()) {
             let gathered = self.pending.gather(clocks);
-            return self.propose(gathered, present);
+            return self.propose(gathered);
         }
         let due = self.ledger.next_due().is_some_and(|due| due <= present);
         if idle && (due || self.reads.want_later()) && present > self.expected_time {
-            return self.propose(Gathered::without_requests(clocks, None), present);
+            return self.propose(Gathered::without_requests(clocks, None));
         }
         false
     }
@@ -318,7 +318,7 @@ impl Replica {
         are_enough.then(|| (median(&clocks), clocks))
     }
 
-    pub(crate) fn propose(&mut self, gathered: Gathered, present: TimeMs) -> bool {
+    pub(crate) fn propose(&mut self, gathered: Gathered) -> bool {
         let Gathered { body, bytes, requests } = gathered;
         let position = match body.step {
             Some(ValidatorStep::Switch(_) | ValidatorStep::StartBft(_)) => {
@@ -330,9 +330,7 @@ impl Replica {
             self.refuse_unproposed(&body, &requests);
             return false;
         };
-        let step_ms_max = self.ledger.parameters().time_step_ms_max;
-        let reached = present.min(self.expected_time.plus_ms(step_ms_max));
-        self.expected_time = self.expected_time.max(reached);
+        self.expected_time = self.ledger.time_of(self.expected_time, &body);
         let (place, proposed_ms) = (Proposed::InLog(position), self.now_ms());
         self.in_flight.push_back(InFlight { place, proposed_ms, body, requests });
         true

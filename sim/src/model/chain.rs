@@ -188,6 +188,9 @@ impl Chain {
         let before = self.block.time.get();
         let median = clocks.get(clocks.len().saturating_sub(1) / 2).copied().unwrap_or(before);
         let time = median.min(before.saturating_add(self.rules.time_step_ms_max)).max(before);
+        let leap_ms = self.rules.time_step_ms_max.saturating_mul(self.version().leap_steps_max);
+        let earliest = clocks.first().copied().filter(|_| body.is_time_only()).unwrap_or(before);
+        let time = time.max(earliest.min(before.saturating_add(leap_ms)));
         self.block = Block {
             height: self.block.height.next(),
             time: TimeMs::new(if self.awaits_epoch() { before } else { time }),

@@ -94,6 +94,8 @@ pub struct Version {
     pub(super) guards_quorums: bool,
     /// Chains tell each other their versions.
     pub(crate) has_greetings: bool,
+    /// Most steps of time that an empty block takes towards its earliest clock.
+    pub(super) leap_steps_max: u64,
 }
 
 impl Version {
@@ -137,6 +139,7 @@ impl Version {
             frees_leavers: number >= 9,
             guards_quorums: number >= 9,
             has_greetings: number >= 9,
+            leap_steps_max: if number >= 9 { 10_000 } else { 0 },
         }
     }
 }

@@ -10,6 +10,9 @@ use crate::features::compliance::Update;
 use crate::outcome::BlockOutcomes;
 use crate::resharding::NewQuestions;
 
+/// Most steps of block time in one leap: 416 days by default.
+const LEAP_STEPS_MAX: u64 = 10_000;
+
 #[derive(Debug)]
 pub(crate) struct Block {
     pub(crate) height: BlockHeight,
@@ -98,6 +101,19 @@ pub(crate) fn block_time(
     let middle = times.len().saturating_sub(1) / 2;
     let median = times.get(middle).copied().unwrap_or(previous);
     median.clamp(previous, previous.plus_ms(step_ms_max))
+}
+
+/// How far an empty block can leap: to the earliest registered clock. So one correct clock among the
+/// reports prevents a leap into the future.
+pub(crate) fn leap_time(
+    previous: TimeMs,
+    clocks: &[ClockReport],
+    validators: &[u16],
+    step_ms_max: u64,
+) -> TimeMs {
+    let registered = clocks.iter().filter(|report| validators.contains(&report.validator));
+    let earliest = registered.map(|report| report.time).min().unwrap_or(previous);
+    earliest.min(previous.plus_ms(step_ms_max.saturating_mul(LEAP_STEPS_MAX)))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Block time follows the majority of the validators' clocks, not a single one.
 
 use crate::cluster::Cluster;
-use crate::fixture::{START, config, issue_id, open_and_issue};
+use crate::fixture::{START, bft_config, bft_genesis, config, genesis, issue_id, open_and_issue};
 use tributary_replica::Reply;
 
 const DAY_MS: i64 = 86_400_000;
@@ -67,6 +67,31 @@ fn a_chain_that_was_down_for_days_advances_block_time_before_it_executes_payment
     assert!((steps..=steps + 2).contains(&height.get()), "{height} after {steps} steps");
     let leader = cluster.leader().unwrap();
     assert!(cluster.replica(leader).ledger().payment(&issue_id(1, now)).is_some());
+}
+
+#[test]
+fn under_rules_9_a_pause_of_500_days_costs_a_few_blocks() {
+    for (mut genesis, configs) in [
+        (genesis(3), (0..3).map(config).collect::<Vec<_>>()),
+        (bft_genesis(4), (0..4).map(bft_config).collect()),
+    ] {
+        genesis.parameters.rules = 9;
+        let mut cluster = Cluster::with_genesis(genesis, configs, 3);
+        for validator in cluster.validators() {
+            cluster.set_wall_skew_ms(validator, 500 * DAY_MS);
+        }
+        cluster.run(500);
+        let leader = cluster.await_leader().unwrap();
+        let now = cluster.wall().plus_ms(500 * DAY_MS.unsigned_abs());
+        let batch = open_and_issue(&cluster.genesis, 1, now);
+        let request = cluster.submit_batch(leader, batch);
+        cluster.run(3_000);
+        let Some(Reply::Receipts { height, receipts, .. }) = cluster.replies.get(&request) else {
+            panic!("{:?}", cluster.replies.get(&request));
+        };
+        assert!(receipts.iter().all(|receipt| receipt.code.is_committed()), "{receipts:?}");
+        assert!(height.get() <= 5, "{height}");
+    }
 }
 
 #[test]

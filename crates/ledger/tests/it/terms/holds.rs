@@ -3,6 +3,7 @@
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::operation::OpenMerchant;
 use tributary_chain::terms::owner_message;
+use tributary_chain::{Body, ClockReport};
 use tributary_ledger::AdmissionError;
 use tributary_ledger::limits::HOLDS_RELEASED_PER_BLOCK_MAX;
 use tributary_types::{AccountClass, PaymentId};
@@ -158,4 +159,35 @@ fn the_legs_of_a_capture_stay_within_the_hold_and_its_merchants_institution() {
     }
     assert_eq!(scene.pay(400, with_leg(hold, fee, 100)).code, Committed);
     assert_eq!(scene.world.ledger(ONE).hold(scene.ann, hold), None);
+}
+
+#[test]
+fn from_rules_9_an_empty_block_leaps_to_the_earliest_clock_and_releases_holds() {
+    let mut scene = Scene::new();
+    scene.hold(900);
+    assert_eq!(scene.pay(50, keyed("order", FOR_AN_HOUR)).code, Committed);
+    let hours = |scene: &Scene, clocks: &[u64], batches: Vec<Batch>| {
+        let now = scene.world.now;
+        let clocks = (0..).zip(clocks).map(|(validator, hours)| ClockReport {
+            validator,
+            time: now.plus_ms(hours * HOUR_MS),
+        });
+        let body = Body { clocks: clocks.collect(), batches, ..Body::default() };
+        scene.world.ledger(ONE).time_of(now, &body).since_ms(now) / HOUR_MS
+    };
+    scene.upgrade_to(8);
+    assert_eq!(hours(&scene, &[50, 60, 70], vec![]), 1);
+    scene.upgrade_to(9);
+    assert_eq!(hours(&scene, &[50, 60, 70], vec![Batch::empty(ONE, BANK)]), 1);
+    assert_eq!(hours(&scene, &[50, 60, 70, 0], vec![]), 50, "the fourth is no validator");
+    assert_eq!(hours(&scene, &[0, 60, 70], vec![]), 1);
+    assert_eq!(hours(&scene, &[], vec![]), 0);
+    assert_eq!(hours(&scene, &[12_000; 3], vec![]), 10_000);
+
+    scene.world.advance(12_000 * HOUR_MS);
+    scene.world.tick(ONE);
+    assert_eq!(scene.world.tick(ONE).header.time, scene.world.now);
+    assert_eq!(scene.held(), 0);
+    assert_eq!(scene.pay(1_000, keyed("order", FOR_AN_HOUR)).code, Committed);
+    scene.world.books();
 }

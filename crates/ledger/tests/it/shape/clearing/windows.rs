@@ -137,6 +137,20 @@ fn after_a_restore_nothing_closes_or_leaves_until_the_lost_wires_are_entered() {
 }
 
 #[test]
+fn a_leap_in_time_closes_one_window() {
+    let mut it = Banks::under_rules(9);
+    let cover = AddCover(amount(1_000));
+    assert_eq!([it.name_agent(), it.enforce(), it.confirm("a", BANK, cover)], [Committed; 3]);
+    it.step(AgentStep::Schedule(Some(Schedule { period_ms: DAY_MS, offset_ms: 0 })));
+    it.pay(ONE, it.ann, it.cafe, 5);
+    it.world.settle();
+    it.world.advance(400 * DAY_MS);
+    assert_eq!(it.world.tick(HF).header.time, it.world.now);
+    assert!(it.world.ledger(HF).next_due().unwrap() > it.world.now);
+    assert_eq!((it.scheme(GBP).windows, it.nets(1)), (1, vec![-5, 5]));
+}
+
+#[test]
 fn the_clock_closes_only_windows_with_payments() {
     let mut it = Banks::with_cover(1_000);
     let every = |period_ms| AgentStep::Schedule(Some(Schedule { period_ms, offset_ms: 7 }));
