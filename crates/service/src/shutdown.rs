@@ -121,11 +121,14 @@ impl TaskFailures {
 
 /// Waits for SIGTERM or SIGINT, and returns its name.
 ///
+/// A role awaits this once it has loaded its data, so the first call also starts systemd's watchdog.
+///
 /// # Errors
 /// If the signals cannot be received.
 pub async fn stop_signal() -> std::io::Result<&'static str> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+    crate::watchdog::start();
     tokio::select! {
         _ = terminate.recv() => Ok("SIGTERM"),
         _ = interrupt.recv() => Ok("SIGINT"),

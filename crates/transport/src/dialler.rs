@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use crate::identity::{Expected, Identity, Role, RoleKind};
 use crate::limits::{
     ACKNOWLEDGE_WAIT, HANDSHAKE_WAIT, LARGE_MESSAGES_IN_FLIGHT_MAX, LINK_BYTES_MAX,
     LINK_MESSAGES_MAX, LINK_REQUESTS_MAX, RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN,
+    ROUTER_KEEP_ALIVE_INTERVAL,
 };
 use crate::link::Session;
 use crate::outage::Outage;
@@ -126,7 +127,8 @@ impl Dialler {
         if probe.is_some_and(Probe::is_refused) {
             return Err(NoConnection::NoListener);
         }
-        let connecting = match self.endpoint.start_handshake(self.address) {
+        let keep_alive = self.watches_silence().then_some(ROUTER_KEEP_ALIVE_INTERVAL);
+        let connecting = match self.endpoint.start_handshake(self.address, keep_alive) {
             Ok(connecting) => connecting,
             // This process is stopping: there is nothing to try and nothing to log.
             Err(quinn::ConnectError::EndpointStopping) => return std::future::pending().await,
@@ -225,6 +227,7 @@ impl Dialler {
         let session = Arc::new(Session {
             connection: connection.clone(),
             is_on_this_machine: streams.are_unix_sockets,
+            is_silent: AtomicBool::new(false),
             requests,
             messages,
             urgent: streams.urgent.is_some().then_some(urgent),
@@ -251,6 +254,7 @@ impl Dialler {
             _ = connection.closed() => End::Broken,
             () = self.peer_ends(silence_probe, &connection) => End::PortClosed,
             () = sessions.closed() => End::Unused,
+            never = session.watch_silence(), if self.watches_silence() => match never {},
         };
         let reason = connection.close_reason();
         let is_closed = || streams.are_unix_sockets && probe.is_some_and(Probe::is_refused);
@@ -270,6 +274,11 @@ impl Dialler {
         }
         connection.close(CloseCode::Done.code(), b"link closed");
         is_wanted.then_some(())
+    }
+
+    /// Elections and detours deal with a silent node.
+    fn watches_silence(&self) -> bool {
+        self.expected.role != RoleKind::Node
     }
 
     /// During a detour, a refusal on the direct way may come from a firewall. A detour that only

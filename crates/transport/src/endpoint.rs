@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
 
 use tokio::time::timeout;
 
@@ -110,12 +111,13 @@ impl Endpoint {
     pub(crate) fn start_handshake(
         &self,
         address: SocketAddr,
+        keep_alive: Option<Duration>,
     ) -> Result<quinn::Connecting, quinn::ConnectError> {
         let mut config = quinn::ClientConfig::new(match self.takes_typed_errors {
             true => self.credentials().typed_client(),
             false => self.credentials().client(),
         });
-        config.transport_config(transport_config());
+        config.transport_config(transport_config(keep_alive));
         self.endpoint.connect_with(config, address, SERVER_NAME)
     }
 

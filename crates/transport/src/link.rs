@@ -4,8 +4,9 @@
 //! not have executed it.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -14,14 +15,14 @@ use quinn::Connection;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWriteExt, BufReader};
 use tokio::sync::{Semaphore, oneshot, watch};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::detour::Watcher;
 use crate::dialler::Dialler;
 use crate::endpoint::Endpoint;
 use crate::frame::{Frame, FrameKind, too_long};
 use crate::identity::{Expected, RoleKind};
-use crate::limits::{CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, WRITE_BYTES_MAX};
+use crate::limits::{CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, SILENCE_LOOK_INTERVAL, SILENCE_WAIT, WRITE_BYTES_MAX};
 use crate::outage::Outage;
 use crate::protocol::Protocol;
 use crate::queue::{FrameSender, NotQueued};
@@ -80,6 +81,7 @@ pub(crate) struct Session {
     pub(crate) connection: Connection,
     /// Whether it uses UNIX sockets.
     pub(crate) is_on_this_machine: bool,
+    pub(crate) is_silent: AtomicBool,
     pub(crate) requests: FrameSender,
     pub(crate) messages: FrameSender,
     /// `None` if urgent messages go with the others.
@@ -133,6 +135,19 @@ impl PeerLink {
     #[must_use]
     pub fn is_connected(&self) -> bool {
         self.session.borrow().is_some()
+    }
+
+    /// Whether the peer is connected, but has sent nothing for [`SILENCE_WAIT`]. A peer that is only
+    /// slow still acknowledges keep-alives. Always `false` for a node.
+    #[must_use]
+    pub fn is_silent(&self) -> bool {
+        self.session.borrow().as_ref().is_some_and(|it| it.is_silent.load(Ordering::Relaxed))
+    }
+
+    /// Whether the peer is connected and not [silent](Self::is_silent).
+    #[must_use]
+    pub fn is_heard(&self) -> bool {
+        self.session.borrow().as_ref().is_some_and(|it| !it.is_silent.load(Ordering::Relaxed))
     }
 
     /// Whether the peer's program is of the first release, which knows no later requests. Waits
@@ -369,6 +384,25 @@ impl Session {
             pending.insert(number, sender);
         }
         Some(has_room)
+    }
+
+    /// Keeps `is_silent` up to date. It counts its checks instead of the elapsed time, so that a
+    /// process that was frozen itself does not blame its peers.
+    pub(crate) async fn watch_silence(&self) -> Infallible {
+        let address = self.connection.remote_address();
+        let (mut before, mut quiet) = (self.connection.stats().udp_rx.datagrams, Duration::ZERO);
+        loop {
+            sleep(SILENCE_LOOK_INTERVAL).await;
+            let received = self.connection.stats().udp_rx.datagrams;
+            quiet = if received == before { quiet + SILENCE_LOOK_INTERVAL } else { Duration::ZERO };
+            before = received;
+            let is_silent = quiet >= SILENCE_WAIT.max(self.connection.rtt() * 3);
+            match (self.is_silent.swap(is_silent, Ordering::Relaxed), is_silent) {
+                (false, true) => tracing::warn!("the router at {address} is silent"),
+                (true, false) => tracing::info!("the router at {address} answers again"),
+                _ => {}
+            }
+        }
     }
 
     /// Passes each reply to its request until the stream ends.

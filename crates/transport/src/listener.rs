@@ -273,7 +273,7 @@ impl Drop for Listener {
 
 fn server_config(credentials: &Credentials) -> quinn::ServerConfig {
     let mut config = quinn::ServerConfig::with_crypto(credentials.server());
-    config.transport_config(transport_config());
+    config.transport_config(transport_config(None));
     config
 }
 

@@ -12,13 +12,11 @@ use tributary_wire::messages::{MessageError, MessageReply, MessageRequest, Signe
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, encode};
 
-use crate::limits::KEEP_ALIVE_INTERVAL;
+use crate::limits::{KEEP_ALIVE_INTERVAL, SILENCE_LOOK_INTERVAL};
 use crate::{Backoff, PeerLink, RequestError};
 
 /// A router counts as dead after so long without a datagram. The connection itself would end much later.
 const SILENCE_MAX: Duration = KEEP_ALIVE_INTERVAL.saturating_add(Duration::from_secs(1));
-/// Most replies come before the first look at the datagrams.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 /// The next router gets so much less time, or a tenth less, so that its error still arrives.
 const RETURN_TIME_MAX: Duration = Duration::from_millis(200);
 /// Of a reason that a router has given.
@@ -74,7 +72,12 @@ impl RouterLinks {
                     return Err(if may_have_arrived { MessageError::Unanswered } else { error });
                 }
                 let request = request(millis(left - RETURN_TIME_MAX.min(left / 10)));
-                match ask(&self.links[place], request, deadline).await {
+                let reply = tokio::select! {
+                    biased;
+                    reply = ask(&self.links[place], request, deadline) => reply,
+                    () = self.until_replaceable(&self.links[place]) => Err(Miss::Lost),
+                };
+                match reply {
                     Ok(MessageReply::Replied(signature, reply)) => {
                         self.first.store(place, Ordering::Relaxed);
                         return Ok((signature, reply));
@@ -96,13 +99,23 @@ impl RouterLinks {
         }
     }
 
-    /// Connected ones come first.
+    /// Returns once this router is silent and another is heard.
+    async fn until_replaceable(&self, link: &PeerLink) {
+        loop {
+            sleep(SILENCE_LOOK_INTERVAL).await;
+            if link.is_silent() && self.links.iter().any(PeerLink::is_heard) {
+                return;
+            }
+        }
+    }
+
+    /// Those that are heard come first.
     fn order(&self) -> Vec<usize> {
         let first = self.first.load(Ordering::Relaxed);
-        let (connected, others): (Vec<_>, Vec<_>) = (first..self.links.len())
+        let (heard, others): (Vec<_>, Vec<_>) = (first..self.links.len())
             .chain(0..first)
-            .partition(|place| self.links[*place].is_connected());
-        [connected, others].concat()
+            .partition(|place| self.links[*place].is_heard());
+        [heard, others].concat()
     }
 }
 
@@ -154,7 +167,7 @@ pub async fn ask(
 async fn falls_silent(link: &PeerLink) {
     let (mut count, mut heard) = (None, Instant::now());
     while heard.elapsed() < SILENCE_MAX {
-        sleep(LOOK_INTERVAL).await;
+        sleep(SILENCE_LOOK_INTERVAL).await;
         let now = link.received_datagrams();
         if std::mem::replace(&mut count, now) != now {
             heard = Instant::now();

@@ -2,6 +2,7 @@
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
+use std::time::Duration;
 
 use quinn::{EndpointConfig, IdleTimeout, MtuDiscoveryConfig, TransportConfig, VarInt};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -79,15 +80,15 @@ pub(crate) fn take_large_datagrams(mut config: EndpointConfig) -> EndpointConfig
     config
 }
 
-/// QUIC parameters, the same on both sides.
-pub(crate) fn transport_config() -> Arc<TransportConfig> {
+/// QUIC parameters. `keep_alive` replaces [`KEEP_ALIVE_INTERVAL`].
+pub(crate) fn transport_config(keep_alive: Option<Duration>) -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
     let idle = IdleTimeout::try_from(IDLE_WAIT).ok();
     let mut discovery = MtuDiscoveryConfig::default();
     discovery.upper_bound(MTU_BYTES_MAX);
     config
         .max_idle_timeout(idle)
-        .keep_alive_interval(Some(KEEP_ALIVE_INTERVAL))
+        .keep_alive_interval(keep_alive.or(Some(KEEP_ALIVE_INTERVAL)))
         .max_concurrent_bidi_streams(VarInt::from_u32(REQUEST_STREAMS_MAX))
         .max_concurrent_uni_streams(VarInt::from_u32(
             LASTING_UNI_STREAMS + LARGE_MESSAGES_IN_FLIGHT_MAX,

@@ -2,6 +2,7 @@
 //! one takes its place.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
+use tributary_transport::limits::SILENCE_LOOK_INTERVAL;
 use tributary_transport::messages::RouterLinks;
 use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
 use tributary_types::{InstitutionId, millis};
@@ -171,6 +173,43 @@ impl Routers {
         (used, Arc::clone(&known.all[used % known.all.len()]))
     }
 
+    /// The turn of the next other router that is heard.
+    fn next_heard(&self, used: usize) -> Option<usize> {
+        let known = self.known();
+        let mut turns = (1..known.all.len()).map(|it| used.wrapping_add(it));
+        turns.find(|turn| known.all[turn % known.all.len()].link.is_heard())
+    }
+
+    /// Does nothing if a concurrent attempt has already changed the router.
+    fn leave(&self, used: usize) {
+        let next = self.next_heard(used).unwrap_or_else(|| used.wrapping_add(1));
+        _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
+    }
+
+    fn should_leave(&self, used: usize, router: &Router) -> bool {
+        router.link.is_silent() && self.next_heard(used).is_some()
+    }
+
+    /// `Err` has the reason for [`Attempt::Lost`]: a silent router may still execute the request.
+    async fn reply_of(
+        &self,
+        used: usize,
+        router: &Router,
+        request: Bytes,
+        limit: Instant,
+    ) -> Result<Result<Bytes, RequestError>, &'static str> {
+        let mut reply = pin!(router.link.request(request));
+        loop {
+            let until = limit.min(Instant::now() + SILENCE_LOOK_INTERVAL);
+            match timeout_at(until, &mut reply).await {
+                Ok(reply) => return Ok(reply),
+                Err(_) if until == limit => return Err("no answer in time"),
+                Err(_) if self.should_leave(used, router) => return Err("the router is silent"),
+                Err(_) => {}
+            }
+        }
+    }
+
     pub(crate) const fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
@@ -179,9 +218,13 @@ impl Routers {
     /// outcome is unknown, the client uses the next router from then on.
     pub(crate) fn ask(&self, request: Bytes, deadline: Instant) -> BoxFuture<'_, Attempt> {
         Box::pin(async move {
-            let (used, router) = self.in_use();
+            let (mut used, mut router) = self.in_use();
+            if self.should_leave(used, &router) {
+                self.leave(used);
+                (used, router) = self.in_use();
+            }
             let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
-            let reply = timeout_at(limit, router.link.request(request)).await;
+            let reply = self.reply_of(used, &router, request, limit).await;
             let attempt = match reply {
                 Ok(Ok(bytes)) => match decode(&bytes) {
                     Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
@@ -195,13 +238,9 @@ impl Routers {
                 Ok(Err(error)) => {
                     Attempt::NotSent(router.obstacle().unwrap_or_else(|| error.to_string()))
                 }
-                Err(_) => {
-                    Attempt::Lost(router.obstacle().unwrap_or_else(|| "no answer in time".into()))
-                }
+                Err(reason) => Attempt::Lost(router.obstacle().unwrap_or_else(|| reason.into())),
             };
-            let next = used.wrapping_add(1);
-            // This fails if a concurrent attempt has already changed the router.
-            _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
+            self.leave(used);
             attempt
         })
     }

@@ -8,6 +8,8 @@ use tributary_client::{
     AccountClass, AccountId, AccountName, Action, Amount, BlockHeight, Client, ItemError, Key,
     OutcomeCode, PaymentDraft, PaymentKind, Receipt, Request, Signer, SigningKey,
 };
+use tributary_testnet::Network;
+use tributary_transport::limits::{IDLE_WAIT, SILENCE_WAIT};
 use tributary_types::Slot;
 use tributary_wire::node::Submitted;
 use tributary_wire::query::{AnswerValue, Query};
@@ -104,6 +106,32 @@ async fn a_router_that_dies_is_replaced_by_another_with_the_same_ids() {
     drop(first);
     assert!(paying.await.unwrap()[0].is_ok());
     assert_eq!(silent.asked(), other.asked());
+}
+
+#[tokio::test]
+async fn silent_routers_are_left_before_their_connections_end() {
+    let (setup, network) = (Setup::new(), Network::new(2, 1).unwrap());
+    let [(first, _), (second, _), (third, heard)] = [(); 3].map(|()| setup.router(commit_all));
+    let mut config = setup.config(&[&first, &second, &third]);
+    for address in &mut config.routers[..2] {
+        *address = network.proxy(0, 1, *address).unwrap();
+    }
+    let client = Client::connect(config).await.unwrap().with_deadline(IDLE_WAIT / 2);
+    network.cut(0, 1);
+    let drafts = [draft(0), draft(1)];
+    assert!(client.submit(&drafts).await.iter().all(Result::is_ok));
+    let asked: Vec<_> = heard.asked().iter().flat_map(ids).collect();
+    assert_eq!(asked, drafts.map(|it| it.id()));
+}
+
+#[tokio::test]
+async fn a_slow_router_is_not_taken_for_a_silent_one() {
+    let setup = Setup::new();
+    let [(first, one), (second, other)] = [(); 2].map(|()| setup.router(|_| None));
+    let client = setup.client(&[&first, &second]).await;
+    let drafts = [draft(0)];
+    assert!(tokio::time::timeout(2 * SILENCE_WAIT, client.submit(&drafts)).await.is_err());
+    assert_eq!(one.asked().len() + other.asked().len(), 1);
 }
 
 #[tokio::test]

@@ -45,7 +45,7 @@ impl Endpoint {
     ) -> Result<(), NotConfirmed> {
         let failed = NotConfirmed::Connection;
         let connecting =
-            self.start_handshake(address).map_err(|error| failed(error.to_string()))?;
+            self.start_handshake(address, None).map_err(|error| failed(error.to_string()))?;
         let connection = connecting.await.map_err(|error| failed(error.to_string()))?;
         let peer = Peer::of(&connection).map_err(failed)?;
         let found = &peer.identity;
