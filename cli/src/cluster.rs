@@ -34,6 +34,8 @@ use members::LocalMember;
 use processes::{POLL, READY_WAIT, is_supervised};
 
 const STOP_WAIT: Duration = Duration::from_secs(60);
+/// After this time, `cluster up` says what it waits for.
+const QUIET_WAIT: Duration = Duration::from_secs(5);
 
 /// `required` ends the program if no directory is given.
 pub async fn run(
@@ -122,6 +124,7 @@ async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
 async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
     let deadline = Instant::now() + READY_WAIT;
     let mut started: Option<Child> = None;
+    let (quiet_until, mut told) = (Instant::now() + QUIET_WAIT, std::collections::BTreeSet::new());
     let genesis = load_genesis(&layout.genesis())?;
     loop {
         if let Some(child) = &mut started {
@@ -145,6 +148,14 @@ async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
             // The view leaves out cancelled chains, which may never become ready.
             let view = Box::pin(crate::admin::status::look(layout)).await?;
             states.retain(|it| view.process(&it.name).is_some_and(|it| it.state != State::Ready));
+        }
+        for state in states.iter().filter(|_| Instant::now() > quiet_until) {
+            if told.insert((state.name.clone(), state.pid.is_some())) {
+                // The log of a process that has ended names the cause.
+                let reason = state.reason.clone().filter(|_| state.pid.is_some());
+                let reason = reason.unwrap_or_else(|| status::last_line(&layout.log(&state.name)));
+                tracing::warn!("waiting for {}: {reason}", state.name);
+            }
         }
         let waiting = states.first();
         if waiting.is_none() && (started.is_some() || is_supervised(layout)) {

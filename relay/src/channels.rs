@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Instant;
 
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -15,7 +16,7 @@ use tributary_decisions::relay::verify::Verifier;
 use tributary_ledger::Genesis;
 use tributary_ledger::limits::CHAINS_MAX;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
-use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
+use tributary_service::topology_file::{CHECK_INTERVAL, FadingPoll, TopologyFile};
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{NodeLinks, PeerLink, RefusalLog};
@@ -26,7 +27,7 @@ use tributary_wire::query::{AnswerValue, Query};
 use crate::chain_client::ChainClient;
 use crate::channel_relay::ChannelRelay;
 use crate::destination::{self, DELIVERY_QUEUE_MAX, PendingDelivery};
-use crate::health::ChannelHealth;
+use crate::health::{ChannelHealth, missing};
 use crate::relay::run_forever;
 use crate::source::{self, Waiter};
 
@@ -92,7 +93,7 @@ impl Channels {
     /// Follows added chains, validators and changed addresses. Never returns.
     pub(crate) async fn follow(mut self, mut file: TopologyFile) {
         let (log, mut poll) = (RefusalLog::default(), TopologyPoll::new(&self.links));
-        let mut has_empty_chain = false;
+        let (mut has_empty_chain, mut fading) = (false, FadingPoll::default());
         loop {
             let known = (&self.genesis, file.version());
             if let Some(proof) = poll.poll(&mut self.links, self.topology.sources(), known) {
@@ -104,11 +105,12 @@ impl Channels {
                 }
                 self.links.retain(|name| topology.node(name).is_some());
                 self.topology = topology;
+                fading = FadingPoll::default();
             }
             let named = self.topology.chains();
-            if has_empty_chain
-                || named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id))
-            {
+            let is_urgent = has_empty_chain && !missing(&self.watched.borrow()).is_empty()
+                || named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id));
+            if (is_urgent || has_empty_chain) && fading.is_due(is_urgent, Instant::now()) {
                 match self.added_chains().await {
                     Ok((added, with_slots)) => {
                         // Such a chain can still be given up.

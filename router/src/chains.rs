@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
-use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
+use tributary_service::topology_file::{CHECK_INTERVAL, FadingPoll, TopologyFile};
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{NodeLinks, PeerLink};
@@ -111,12 +111,17 @@ pub(crate) async fn follow_cancelled(
     hf_chain: Arc<ChainClient>,
 ) -> Infallible {
     let mut had_slots = BTreeSet::<ChainId>::new();
+    let (mut poll, mut before) = (FadingPoll::default(), BTreeMap::new());
     loop {
         tokio::time::sleep(CANCELLED_INTERVAL).await;
         had_slots.extend(handler.routes.in_use().table().user_chains());
-        let has_doubt = (handler.queues.borrow().keys())
-            .any(|it| !had_slots.contains(it) && handler.routes.may_be_cancelled(*it));
-        if has_doubt {
+        let leaders: BTreeMap<_, _> = (handler.queues.borrow().iter())
+            .filter(|(id, _)| !had_slots.contains(*id) && handler.routes.may_be_cancelled(**id))
+            .map(|(id, queues)| (*id, queues.chain().leader()))
+            .collect();
+        let has_changed = leaders != before || leaders.values().any(Option::is_none);
+        before = leaders;
+        if !before.is_empty() && poll.is_due(has_changed, Instant::now()) {
             handler.routes.learn_cancelled(&hf_chain).await;
         }
     }

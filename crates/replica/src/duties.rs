@@ -193,7 +193,7 @@ impl Replica {
     }
 
     /// Whether block time cannot reach `time` in one step. A block would refuse new ids then.
-    fn is_out_of_reach(&self, time: TimeMs) -> bool {
+    pub(crate) fn is_out_of_reach(&self, time: TimeMs) -> bool {
         time > self.ledger.header().time.plus_ms(self.ledger.parameters().time_step_ms_max)
     }
 

@@ -11,10 +11,13 @@ pub struct Health {
     pub lacks_quorum: bool,
     /// Whether this validator counts for the quorum.
     pub votes: bool,
+    pub leads: bool,
     /// Whether it is to lead while all is well.
     pub should_lead: bool,
     /// How far this clock is ahead of the median of a quorum's clocks.
     pub clock_offset_ms: Option<i64>,
+    /// How far block time is behind that median, if it must catch up before the next payment.
+    pub time_behind_ms: Option<u64>,
 }
 
 impl Replica {
@@ -31,6 +34,7 @@ impl Replica {
         };
         let confirming = validators.numbers.iter().filter(can_confirm).count();
         let clocks = self.now.zip(self.present());
+        let present = clocks.as_ref().map(|(_, (median, _))| *median);
         // The log of the BFT engine also has votes, and it knows no leader without a quorum.
         let (is_open, lacks_quorum) = match self.bft_status() {
             Some(it) => (it.round > 0 || it.watched_requests + self.in_flight.len() > 0, false),
@@ -40,7 +44,11 @@ impl Replica {
             has_uncommitted: is_open || !self.pending.is_queue_empty(),
             lacks_quorum: self.is_leader() && lacks_quorum,
             votes: validators.numbers.contains(&self.config.validator),
+            leads: self.is_leader(),
             should_lead: self.should_lead(),
+            time_behind_ms: present
+                .filter(|it| self.is_out_of_reach(*it))
+                .map(|it| it.since_ms(self.ledger.header().time)),
             clock_offset_ms: clocks
                 .and_then(|(now, (median, _))| now.wall.get().checked_signed_diff(median.get())),
         }

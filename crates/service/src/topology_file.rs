@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tributary_ledger::Genesis;
 use tributary_ledger::proof::{ProofVersion, TopologyProof};
@@ -16,6 +16,32 @@ use crate::topology::stored::{Stamp, StoreError, StoredTopology, check_signers};
 
 /// How often a process looks at the files.
 pub const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The longest pause of a [`FadingPoll`].
+const FADING_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// Paces the question whether a chain without slots was given up. For a drained chain that may never
+/// happen, so the pause is a tenth of the time since the last sign of a change.
+#[derive(Debug, Default)]
+pub struct FadingPoll {
+    changed_at: Option<Instant>,
+    due_at: Option<Instant>,
+}
+
+impl FadingPoll {
+    /// Whether to ask now. A change always makes it due.
+    pub fn is_due(&mut self, has_changed: bool, now: Instant) -> bool {
+        if has_changed {
+            *self = Self::default();
+        }
+        let quiet = now.duration_since(*self.changed_at.get_or_insert(now));
+        let is_due = self.due_at.is_none_or(|it| it <= now);
+        if is_due {
+            self.due_at = Some(now + FADING_PAUSE_MAX.min(quiet / 10));
+        }
+        is_due
+    }
+}
 
 /// A process follows one topology.
 static SERIAL_IN_USE: AtomicU64 = AtomicU64::new(0);
@@ -131,6 +157,15 @@ impl TopologyFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn polls_fade_until_something_changes() {
+        let (mut poll, start) = (FadingPoll::default(), Instant::now());
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let due = [0, 100, 109, 110, 9_000, 9_059, 9_060].map(|it| poll.is_due(false, at(it)));
+        assert_eq!(due, [true, true, false, true, true, false, true]);
+        assert!(poll.is_due(true, at(9_061)) && poll.is_due(false, at(9_062)));
+    }
 
     #[test]
     fn each_good_change_is_reported_once() {

@@ -7,6 +7,7 @@ use tributary_replica::Health;
 
 /// How long a chain may stand still and count as ready. An election takes less.
 const STANDSTILL_MAX: Duration = Duration::from_secs(3);
+const HOUR_MS: u64 = 3_600_000;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Pulse {
@@ -15,6 +16,8 @@ pub struct Pulse {
     commit: u64,
     /// When the chain last committed, or had no reason not to.
     moved_at: Instant,
+    /// Since when it has been catching up with the clock. An idle chain does not catch up.
+    behind_since: Option<Instant>,
 }
 
 impl Pulse {
@@ -22,7 +25,11 @@ impl Pulse {
     pub fn after(last: Option<Self>, health: Health, commit: u64, now: Instant) -> Self {
         let is_held_up = health.has_uncommitted || health.lacks_quorum;
         let standing = last.filter(|last| is_held_up && last.commit == commit);
-        Self { health, taken_at: now, commit, moved_at: standing.map_or(now, |it| it.moved_at) }
+        let moved_at = standing.map_or(now, |it| it.moved_at);
+        let is_busy = health.has_uncommitted || last.is_some_and(|it| it.commit != commit);
+        let behind_since = (is_busy && health.time_behind_ms.is_some())
+            .then(|| last.and_then(|it| it.behind_since).unwrap_or(now));
+        Self { health, taken_at: now, commit, moved_at, behind_since }
     }
 
     /// Continues a sentence that begins with the chain.
@@ -34,7 +41,13 @@ impl Pulse {
                 "has taken no input for {seconds} s: its disk or CPU is too slow"
             ));
         }
-        let seconds = too_long(now.duration_since(self.moved_at))?;
+        let Some(seconds) = too_long(now.duration_since(self.moved_at)) else {
+            too_long(now.duration_since(self.behind_since?))?;
+            let hours = self.health.time_behind_ms?.div_ceil(HOUR_MS);
+            return Some(format!(
+                "is catching up with the clock after a pause, {hours} hours remain: payments wait"
+            ));
+        };
         Some(match self.health.lacks_quorum {
             true => format!("cannot commit for {seconds} s now: too few replicas are up to date"),
             false => format!("has had work for {seconds} s and committed nothing"),
@@ -66,5 +79,8 @@ mod tests {
         let alone = Health { lacks_quorum: true, ..idle };
         assert!(standstill(alone, &[7; 5], 0).starts_with("cannot commit for 4 s now"));
         assert!(standstill(idle, &[7], 5).starts_with("has taken no input for 5 s"));
+        let behind = Health { time_behind_ms: Some(9 * HOUR_MS), ..idle };
+        assert_eq!(standstill(behind, &[7; 9], 0), "");
+        assert!(standstill(behind, &[1, 2, 3, 4, 5, 6], 0).contains("9 hours remain"));
     }
 }

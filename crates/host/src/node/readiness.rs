@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use tributary_ledger::rules_version::RULES_WITH_TIME_LEAPS;
+use tributary_service::findings::{Cure, Finding};
 use tributary_service::observe::Readiness;
 use tributary_service::status::ReplicaReport;
 use tributary_types::ChainId;
@@ -16,6 +18,9 @@ use crate::node::stop::{Stop, StopState};
 
 /// Most committed blocks that a ready replica may still have to execute.
 const BACKLOG_BLOCKS_MAX: u64 = 64;
+/// A chain that cannot leap in time gets a warning once it is this far behind the clock.
+const IDLE_WARNING_DAYS: u64 = 30;
+const DAY_MS: u64 = 86_400_000;
 
 /// Reads the status that the chains publish.
 #[derive(Debug, Clone)]
@@ -57,6 +62,21 @@ impl NodeReadiness {
 
     pub fn chains(&self) -> Vec<(ChainId, Arc<Published>)> {
         self.chains.all().iter().map(|it| (it.chain, Arc::clone(&it.published))).collect()
+    }
+
+    /// Warns of the chains that this node leads, and whose next payment will wait for block time.
+    pub fn long_pauses(&self) -> Vec<Finding> {
+        let warning = |(chain, published): (ChainId, Arc<Published>)| {
+            let (rules, health) = (published.get()?.rules, published.pulse()?.health);
+            let days = health.time_behind_ms? / DAY_MS;
+            (health.leads && rules < RULES_WITH_TIME_LEAPS && days >= IDLE_WARNING_DAYS).then(|| {
+                let text = format!(
+                    "leads chain {chain}, which is {days} days behind the clock, so its next payment will wait."
+                );
+                Finding::warning(format!("pause {chain}"), text).with_cure(Cure::RulesUpgrade)
+            })
+        };
+        self.chains().into_iter().filter_map(warning).collect()
     }
 
     /// The smallest of all chains: one that is busy reads its peers' clocks late.

@@ -67,6 +67,7 @@ impl StatusSources {
         });
         status.devices = self.devices.iter().map(|device| device.status()).collect();
         status.limits.extend(self.limits());
+        status.findings.extend(self.readiness.long_pauses());
     }
 
     fn limits(&self) -> Vec<LimitUse> {

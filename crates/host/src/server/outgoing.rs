@@ -102,6 +102,10 @@ async fn wait_for_news(
             let reason = "a validator that has left does not answer polls";
             return Err(NodeError::Unavailable(reason.to_owned()));
         }
+        // It may be cut off, or have been removed without learning of it.
+        if wait_ms > 0 && chain.published.get().is_some_and(|it| it.status.leader.is_none()) {
+            return Err(NodeError::Unavailable("this replica knows no leader".to_owned()));
+        }
         match timeout_at(deadline, certified.changed()).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return Err(NodeError::Unavailable("the node is stopping".to_owned())),

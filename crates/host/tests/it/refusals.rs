@@ -203,7 +203,22 @@ fn a_validator_that_has_left_lets_no_relay_wait() {
     eventually("the poll is declined", || {
         matches!(left.ask(&poll), Ok(NodeReply::Error(NodeError::Unavailable(_)))).then_some(())
     });
-    assert_eq!(member.ask(&poll), Ok(NodeReply::OutgoingToPeers(vec![])));
+    eventually("the remaining validator takes the poll", || {
+        (member.ask(&poll) == Ok(NodeReply::OutgoingToPeers(vec![]))).then_some(())
+    });
+}
+
+#[test]
+fn a_validator_that_loses_its_leader_lets_no_relay_wait() {
+    let mut cluster = Cluster::running(2);
+    assert!(serves(&cluster));
+    cluster.kill(1);
+    let poll =
+        NodeRequest::OutgoingToPeers { chain: CHAIN, known: vec![], wait_ms: 50, replaces: false };
+    let alone = cluster.peer(Role::Relay, 0);
+    eventually("the poll is declined", || {
+        matches!(alone.ask(&poll), Ok(NodeReply::Error(NodeError::Unavailable(_)))).then_some(())
+    });
 }
 
 #[test]

@@ -36,6 +36,8 @@ const ANSWERS_MAX: usize = 64;
 const STOP_WAIT: Duration = Duration::from_secs(5);
 /// How long one reading of the merchants may take. The file is not looked at meanwhile.
 const READ_WAIT: Duration = Duration::from_secs(10);
+/// How often it looks while a merchant has no money, so that quotes follow a deposit soon.
+const UNFUNDED_REFRESH: Duration = Duration::from_millis(500);
 /// A chain measures the time of a quote by its own clock, which can be behind.
 const QUOTE_TIME_MS_MAX: u64 = QUOTE_MS_MAX - 5 * 60_000;
 const HELP: &[(&str, &str)] = &[
@@ -182,8 +184,10 @@ async fn refresh(
     let (client, mut told) = (client.with_deadline(READ_WAIT), Vec::new());
     let mut file_problem = None;
     loop {
-        sleep(arguments.refresh).await;
         let before = Arc::clone(&updates.borrow());
+        let is_unfunded = before.dealer.accounts.values().any(|it| it.most.is_zero());
+        let pause = arguments.refresh;
+        sleep(if is_unfunded { pause.min(UNFUNDED_REFRESH) } else { pause }).await;
         let (mut next, mut problems) = (State::clone(&before), Vec::new());
         match Dealer::read(&client, signer.clone(), arguments.quote_time).await {
             Ok(dealer) => (next.dealer, next.unregistered) = (dealer, None),

@@ -98,6 +98,9 @@ impl Market {
                 }
             }
         }
+        let unpriced = book.dealers.iter().filter(|it| it.prices.iter().all(|it| it.to != to));
+        let reason = format!("it has no money or no rate for {to}");
+        book.silent.extend(unpriced.map(|it| (it.dealer, reason.clone())));
         let reasons = book.silent.iter().map(|(it, reason)| format!("{}: {reason}", it.topic()));
         Err(QuoteError::NoPath { from, to, reasons: reasons.take(PATHS_TRIED_MAX).collect() })
     }
