@@ -38,6 +38,14 @@ tests:
         exp_samples: [{labels: '{instance="ill",job="tributary",severity="warning"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'tributary_findings{instance="well",level="error"}', values: "1 1 0 1x5"}
+      - {series: 'tributary_findings{instance="ill",level="error"}', values: "1x8"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryFinding",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'tributary_broken_links{instance="well"}', values: "0 0 2 2 0"}
       - {series: 'tributary_broken_links{instance="ill"}', values: "2x5"}
     promql_expr_test:

@@ -207,6 +207,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches a node only through another one."
           description: "`tributary status` names the link. Repair it, and stop no machine until then."
+      - alert: TributaryFinding
+        expr: >-
+          sum without (level) (tributary_findings) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports a fault."
+          description: "`tributary status` on its machine names it, and says what to do."
       - alert: TributaryStillDrained
         expr: >-
           tributary_drained == 1

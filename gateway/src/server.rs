@@ -27,6 +27,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{timeout, timeout_at};
 use tributary_client::Client;
+use tributary_service::failures::Failures;
 use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
@@ -46,6 +47,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 /// How long shutdown waits for background tasks. systemd kills the process after 30 s.
 const FINISH_WAIT_MAX: Duration = Duration::from_secs(20);
 
+static FAILURES: Failures = Failures::new();
 /// Histograms of request latency, indexed by HTTP status.
 static TIMES: [OnceLock<metrics::Histogram>; 1_000] = [const { OnceLock::new() }; 1_000];
 
@@ -217,6 +219,10 @@ fn finish(mut response: axum::response::Response, begin: Instant) -> axum::respo
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     let status = response.status();
+    if status.is_server_error() {
+        let why = "the cluster or the database could not be used. The replies say why";
+        FAILURES.note(why, Instant::now());
+    }
     let register = || metrics::histogram!("tributary_gateway_request_seconds", "status" => status.as_str().to_owned());
     TIMES[usize::from(status.as_u16())].get_or_init(register).record(begin.elapsed());
     response

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use metrics::{Counter, Gauge, counter, gauge};
 use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::{Cursor, OldestUndelivered};
+use tributary_service::findings::{Cure, Finding};
 use tributary_service::wall_clock;
 use tributary_transport::{Outage, RefusalLog};
 use tributary_types::{ChainId, TimeMs};
@@ -170,6 +171,16 @@ pub fn missing(channels: &[Arc<ChannelHealth>]) -> Vec<String> {
     missing.sort();
     missing.dedup();
     missing
+}
+
+/// Names the channel with the oldest message, if that is too old.
+#[must_use]
+pub fn finding(channels: &[Arc<ChannelHealth>], age_alarm_ms: u64) -> Option<Finding> {
+    let ages = channels.iter().map(|it| (it.state().oldest.age_ms(wall_clock()), it));
+    let (age_ms, channel) = ages.max_by_key(|it| it.0).filter(|it| it.0 > age_alarm_ms)?;
+    let (name, seconds) = (channel.name(), age_ms / 1_000);
+    let text = format!("is {seconds} s late on {name}: transfers wait.");
+    Some(Finding::warning("late", text).with_cure(Cure::ReadLog))
 }
 
 /// Updates the ages and raises alarms. Never returns.

@@ -39,8 +39,10 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let readiness = Arc::new(move || health::missing(&channels.borrow()));
     let revocations = relay.revocations().clone();
     let observer = observer.with_revocations(move || revocations.to_text());
+    let (channels, age_alarm_ms) = (relay.channels().clone(), loaded.config.age_alarm_ms);
     let endpoint = relay.endpoint.clone();
     let observer = observer.with_details(move |status| {
+        status.findings.extend(health::finding(&channels.borrow(), age_alarm_ms));
         status.detours = endpoint.detours();
         status.issuers = endpoint.issuers();
         status.trust_list = endpoint.trust().list().map(|it| it.hash());

@@ -25,6 +25,7 @@ use tributary_chain::EngineKind;
 use tributary_decisions::reads::chain_trust::{ChainTrust, Reports};
 use tributary_decisions::reads::confirmed_read::ConfirmedRead;
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
+use tributary_service::failures::WaitingBatches;
 use tributary_transport::witnesses::UNKNOWN_COMMITTEE;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
@@ -64,6 +65,7 @@ pub struct ChainClient {
     pub(crate) leader_doubted: Notify,
     pub(crate) known_trust: KnownTrust,
     pub sent_batches: SentBatches,
+    pub(crate) waiting: WaitingBatches,
     proved: proved::ProvedBatches,
 }
 
@@ -93,6 +95,7 @@ impl ChainClient {
             has_had_leader: AtomicBool::new(false),
             leader_doubted: Notify::new(),
             sent_batches: SentBatches::default(),
+            waiting: WaitingBatches::default(),
             proved: proved::ProvedBatches::default(),
         }
     }

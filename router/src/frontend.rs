@@ -33,6 +33,7 @@ use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::chains::{Chains, Nodes};
+use crate::failures;
 use crate::features::messages::Messages;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::rights;
@@ -109,7 +110,11 @@ impl FrontEndHandler {
 
     /// Admits and decodes a request. If that fails, the error is the reply to send.
     fn receive(&self, peer: &Arc<Identity>, payload: &[u8]) -> Result<Admitted, EncodedReply> {
-        let refused = |error| Ok(encode(&error_reply(error)));
+        let refused = |error| {
+            let reply = error_reply(error);
+            failures::note(&reply);
+            Ok(encode(&reply))
+        };
         let permit = self.admission.admit(peer, payload.len()).map_err(refused)?;
         let request = decode(payload).map_err(|error| {
             metric::refusal("undecodable", 1);
@@ -354,6 +359,9 @@ impl Handler for FrontEndHandler {
             }
             Err(error) => error_reply(error),
         };
+        if matches!(kind, RequestKind::Pay | RequestKind::Operate | RequestKind::Forward) {
+            failures::note(&reply);
+        }
         self.metrics.replied(kind, begin.elapsed());
         drop(permit);
         Ok(encode(&reply))

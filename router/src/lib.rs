@@ -79,6 +79,7 @@ pub mod settings;
 mod batch_builder;
 mod capacity;
 mod earlier_batches;
+mod failures;
 mod rate;
 mod signing_key;
 mod status;

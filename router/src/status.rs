@@ -1,6 +1,7 @@
 //! A router's part of `/readyz` and `/status`.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use tributary_service::keys::DeviceStatus;
 use tributary_service::limits::Limit;
@@ -8,6 +9,7 @@ use tributary_service::observe::Readiness;
 use tributary_service::status::ProcessStatus;
 use tributary_transport::{Endpoint, FairLimit};
 
+use crate::failures::FAILURES;
 use crate::features::messages::Messages;
 use crate::frontend::FrontEndHandler;
 use crate::signing_key::KeyWatch;
@@ -37,11 +39,13 @@ impl StatusSources {
         status.limits.push(Limit::CONNECTIONS.of(self.connections.fullest()));
         status.limits.extend(self.handler.admission.limits());
         status.limits.extend(self.handler.messages.as_ref().map(Messages::limit));
+        status.findings.extend(FAILURES.finding(Instant::now()));
         let chains = self.handler.queues.borrow().clone();
         for (chain, queues) in chains {
             status.limits.extend(queues.limits().map(|it| it.for_chain(chain)));
             if self.handler.routes.needs(chain) {
                 status.reaches.insert(chain, queues.chain().leader().is_some());
+                status.findings.extend(queues.chain().waiting.finding(chain, Instant::now()));
             }
         }
     }

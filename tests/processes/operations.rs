@@ -61,6 +61,7 @@ fn each_fault_shows_in_status_logs_and_alerts() {
         "2 commits",
         "chain 1 does not commit. It needs 2 of 3 replicas: start or reconnect shard-2, shard-3.",
         "shard-1 is not ready: chain 1 knows no leader.",
+        "no answer in time. run: tributary cluster restart shard-2",
     ];
     cluster.says("status", 1, &parts);
     assert!(began.elapsed() < STATUS_WITHIN, "{:?}", began.elapsed());
@@ -73,6 +74,7 @@ fn each_fault_shows_in_status_logs_and_alerts() {
     wait_for_message(&cluster, "shard-1", "shard-1 is ready after ");
     cluster.signal("hf-2", nix::sys::signal::Signal::SIGKILL);
     wait_for_message(&cluster, "router-1", "hf-2 is back after ");
+    check_cures(&cluster);
     cluster.says("status --wait 60", 0, &["1 commits"]);
 
     refusals::check_keys_run_out(&cluster, prometheus.as_ref());
@@ -84,6 +86,22 @@ fn each_fault_shows_in_status_logs_and_alerts() {
         let is_remembered = r#"ALERTS{alertname="TributaryInstitutionCannotPay",institution="1"}"#;
         prometheus.wait_for(&format!("{is_remembered} and on () absent(tributary_ready)"));
     }
+}
+
+/// A process that hangs is restarted. One that cannot start has its error quoted.
+fn check_cures(cluster: &Cluster) {
+    cluster.signal("relay-1", nix::sys::signal::Signal::SIGSTOP);
+    cluster.says("cluster restart relay-1", 0, &[]);
+    cluster.says("cluster restart relay-9", 2, &["there is no process"]);
+    let path = cluster.path().join("relay-1/config.toml");
+    let config = fs::read_to_string(&path).expect("read");
+    fs::write(&path, "spoiled").expect("written");
+    cluster.signal("relay-1", nix::sys::signal::Signal::SIGKILL);
+    wait_until("`status` quotes the error", SEEN_WITHIN, || {
+        let said = text(&cluster.run_raw(&["status"]).stdout);
+        said.contains("It ended with: ") && said.contains("logs/relay-1.log")
+    });
+    fs::write(&path, config).expect("written");
 }
 
 fn check_healthy(cluster: &Cluster) {

@@ -1,7 +1,9 @@
 //! `status`: every process and chain of any cluster, and what is wrong with them.
 
+mod cures;
 pub mod front_end;
 mod gateway;
+pub mod machine;
 mod tables;
 
 use std::path::Path;
@@ -10,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 use tributary_client::wall_clock;
 use tributary_reports::charter::words::NO_CHARTER;
 use tributary_reports::status::findings::{self, Finding, Level};
@@ -38,9 +40,7 @@ pub struct StatusArguments {
 pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -> Result<ExitCode> {
     let deadline = Instant::now() + arguments.wait.unwrap_or_default();
     let (view, findings, is_well) = loop {
-        let (seen, of_gateway) = tokio::join!(look_as_front_end(layout), gateway::findings(layout));
-        let (view, of_front_end) = seen?;
-        let mut findings = [findings::of(&view, wall_clock()), of_front_end, of_gateway].concat();
+        let (view, mut findings) = Box::pin(examine(layout)).await?;
         if arguments.before_restart
             && let Some(why) = stops::obstacle_to_restarts(&view)
         {
@@ -54,15 +54,10 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     };
-    let ClusterView { processes, chains, institutions, .. } = &view;
     let forecasts = forecasts::of(&view);
     let forecasts = forecasts::tightest(&forecasts);
     let backups = backups::of(&view);
-    let document = json!({
-        "processes": processes, "chains": chains, "institutions": institutions, "findings": findings,
-        "forecasts": forecasts, "backups": backups,
-    });
-    print(format, &tables::processes(&view), &document)?;
+    print(format, &tables::processes(&view), &document(&view, &findings))?;
     if format == Format::Table {
         print_line!("")?;
         print(format, &tables::chains(&view), &())?;
@@ -87,11 +82,34 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
             print_line!("\nnote: {note}")?;
         }
         print_line!("{}", if findings.is_empty() { "\nAll is well." } else { "" })?;
-        findings.iter().try_for_each(|finding| print_line!("{finding}"))?;
+        findings.iter().try_for_each(|it| print_line!("{}", cures::shown(&view, it)))?;
     } else if format == Format::Csv {
-        findings.iter().for_each(|finding| tell(&finding.to_string()));
+        findings.iter().for_each(|it| cures::shown(&view, it).lines().for_each(tell));
     }
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The cluster as this machine sees it, and all findings with their commands. Errors come first.
+pub async fn examine(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
+    let (seen, of_gateway) = tokio::join!(look_as_front_end(layout), gateway::findings(layout));
+    let (view, of_front_end) = seen?;
+    let mut findings = [findings::of(&view, wall_clock()), of_front_end, of_gateway].concat();
+    if view.institutions.is_empty() && findings.iter().all(|it| it.level != Level::Error) {
+        findings.extend(Box::pin(front_end::silence(layout)).await);
+    }
+    cures::complete(layout, &mut findings).await;
+    findings.sort_by_key(|it| it.level);
+    Ok((view, findings))
+}
+
+/// What `--output json` prints.
+pub fn document(view: &ClusterView, findings: &[Finding]) -> Value {
+    let ClusterView { processes, chains, institutions, .. } = view;
+    let forecasts = forecasts::of(view);
+    json!({
+        "processes": processes, "chains": chains, "institutions": institutions, "findings": findings,
+        "forecasts": forecasts::tightest(&forecasts), "backups": backups::of(view),
+    })
 }
 
 fn engine_note(view: &ClusterView) -> Option<&'static str> {

@@ -30,6 +30,14 @@ pub enum ClusterCommand {
         #[arg(long)]
         dir: Option<PathBuf>,
     },
+    /// Stop one process, even if it hangs, and wait until it runs again.
+    Restart {
+        /// Name of the process.
+        process: String,
+        /// Directory of the cluster.
+        #[arg(long)]
+        dir: Option<PathBuf>,
+    },
     /// Issue new certificates and keys. Running processes use them within seconds.
     Renew {
         /// Names of processes. By default all of them, the command line, and the CA's certificate.

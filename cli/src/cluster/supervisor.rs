@@ -31,7 +31,7 @@ const RESTART_DELAY_MS_MAX: u64 = 10_000;
 const STABLE_MS: u64 = 5_000;
 const STOP_POLL_MS: u64 = 10;
 /// Processes that take longer to stop are killed.
-const STOP_WAIT_MS: u64 = 15_000;
+pub const STOP_WAIT_MS: u64 = 15_000;
 
 /// Runs until SIGTERM or SIGINT, then stops every process. Fails if another supervisor runs.
 pub async fn run(root: &Path) -> anyhow::Result<()> {

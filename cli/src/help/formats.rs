@@ -32,6 +32,7 @@ const EXCEPTIONS: [(&[Format], &[&str]); 4] = [
             "chains cancel",
             "cluster down",
             "cluster renew",
+            "cluster restart",
             "cluster up",
             "completions",
             "customers erase",

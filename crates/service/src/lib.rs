@@ -16,6 +16,8 @@ mod causes;
 mod clock;
 mod compat;
 pub mod data_dir;
+pub mod failures;
+pub mod findings;
 pub mod forecast;
 pub mod limits;
 mod memory;

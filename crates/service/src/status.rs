@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tributary_keys::DeviceStatus;
 use tributary_types::{ChainId, InstitutionId, PublicKey};
 
+use crate::findings::Finding;
 use crate::forecast::Forecast;
 use crate::limits::LimitUse;
 pub use crate::memory::Memory;
@@ -69,6 +70,9 @@ pub struct ProcessStatus {
     /// Of a process with several certificates: the end of each, as Unix time in ms.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub certificates: BTreeMap<String, u64>,
+    /// What is wrong with it, even if it is ready.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
     /// The limits of the process itself. Those of a chain are in its [`LedgerReport`].
     pub limits: Vec<LimitUse>,
 }

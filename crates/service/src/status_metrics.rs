@@ -8,6 +8,7 @@ use std::time::Duration;
 use tributary_keys::DeviceStatus;
 use tributary_types::ChainId;
 
+use crate::findings::Level;
 use crate::forecast::Forecast;
 use crate::limits::LimitUse;
 use crate::status::{LedgerReport, NodeStatus, ProcessStatus};
@@ -64,6 +65,9 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
     );
     let help = "Nodes that this process reaches only through another node.";
     page.one("tributary_broken_links", help, status.detours.len());
+    let count = |level: Level| status.findings.iter().filter(|it| it.level == level).count();
+    let counts = [Level::Error, Level::Warning].map(|it| (label("level", it.name()), count(it)));
+    page.many("tributary_findings", "Faults that this process reports about itself.", counts);
     page.devices(&status.devices);
     page.limits(status);
 }

@@ -54,6 +54,7 @@ impl Health {
                 api.client.certificate_ends().get()
             }
         };
+        status.findings.extend(super::FAILURES.finding(std::time::Instant::now()));
         status.certificates.insert("front-end".to_owned(), front_end_ends_ms);
         status.certificates.extend(self.tls.as_ref().map(|it| ("https".to_owned(), it.ends_ms())));
         status.certificate_ends_ms = status.certificates.values().min().copied();

@@ -58,6 +58,7 @@ impl ChainClient {
         aliases: Aliases,
     ) -> Result<BatchOutcomes, RouterError> {
         let (begin, sent) = (Instant::now(), wall_clock());
+        let waiting = self.waiting.add(begin.into_std());
         // A chain can change its engine while a batch is in flight.
         let (is_proved, result) = tokio::select! {
             biased;
@@ -69,6 +70,7 @@ impl ChainClient {
         let took = begin.elapsed();
         metric::batch(self.id, count, took);
         let submitted = result?;
+        waiting.answered(begin.into_std() + took);
         self.sent_batches.note(&submitted, sent, took);
         if submitted.chain != self.id || submitted.receipts.len() != count {
             return Err(self.unexpected_reply("the receipts do not match the batch"));

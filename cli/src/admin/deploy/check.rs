@@ -24,7 +24,7 @@ use tributary_service::with_causes;
 use tributary_service::{Topology, data_dir, keys};
 
 use super::files::Holder;
-use crate::admin::status::front_end;
+use crate::admin::status::{front_end, machine};
 use crate::cluster::layout::Layout;
 use crate::cluster::status::{http_get, probe};
 use crate::commands::word;
@@ -140,7 +140,13 @@ async fn examine(
         }
         None => examine_router(layout, &load(config)?).await?,
     };
-    Ok(probe(http).await.map(|reason| format!("{http} says {reason}")))
+    let Some(mut reason) = probe(http).await else { return Ok(None) };
+    if let Some(own) = machine::processes(layout).iter().find(|own| own.config == config)
+        && let Some(words) = machine::last_words(layout, own).await
+    {
+        reason = format!("{reason}. {words}");
+    }
+    Ok(Some(format!("{http} says {reason}")))
 }
 
 /// Fails if its signing key is not registered. Returns the router's HTTP address.

@@ -40,3 +40,24 @@ pub async fn connect(layout: &Layout, findings: &mut Vec<Finding>) -> Option<Cli
     }
     None
 }
+
+/// Asks once more, for a cluster that looks well by HTTP although no router has answered by QUIC.
+pub async fn silence(layout: &Layout) -> Option<Finding> {
+    let config = tributary_reports::routers::load_config(&layout.client()).ok()?;
+    let routers: Vec<_> = config.routers.iter().map(ToString::to_string).collect();
+    let ask = async {
+        let client = Client::connect(ClientConfig { deadline: ANSWER_WAIT, ..config }).await?;
+        Ok::<_, ConnectError>(client.institutions().await.err())
+    };
+    let text = match tokio::time::timeout(ANSWER_WAIT, ask).await {
+        Err(_)
+        | Ok(Err(ConnectError::Ask(AskError::Unreachable { .. })))
+        | Ok(Ok(Some(AskError::Unreachable { .. }))) => {
+            format!("{NAME} gets no answer from {}: check that UDP passes.", routers.join(", "))
+        }
+        Ok(Err(error)) => format!("{NAME} cannot connect: {error}."),
+        // A refusal is an answer too.
+        Ok(Ok(_)) => return None,
+    };
+    Some(Finding::warning("front-end", text))
+}

@@ -115,7 +115,7 @@ pub async fn http_get_within(
         Ok::<_, ureq::Error>((response.status().as_u16(), body))
     });
     request.await.map_err(|error| error.to_string())?.map_err(|error| match error {
-        ureq::Error::Timeout(_) => "no answer in time".to_owned(),
+        ureq::Error::Timeout(_) => super::findings::TOO_SLOW.to_owned(),
         ureq::Error::Io(error) => error.kind().to_string(),
         other => other.to_string(),
     })

@@ -9,19 +9,17 @@ mod topology;
 mod trust;
 
 use std::collections::BTreeSet;
-use std::fmt;
 
-use serde::Serialize;
 use tributary_client::TimeMs;
+pub use tributary_service::findings::{Cure, Finding, Level};
 use tributary_service::limits::Limit;
-use tributary_service::status::Disk;
+use tributary_service::status::{Disk, ProcessStatus};
 
 pub use self::payments::frozen_channel;
 pub(super) use self::payments::of_process_limits;
 use super::forecasts::{self, span};
-use super::values::{bytes, day, disks, offset, plain, version};
+use super::values::{bytes, day, disks, offset, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
-use crate::word;
 
 /// The same limits are in the alert rules.
 const CLOCK_OFFSET_MS_MAX: u64 = 2_000;
@@ -29,44 +27,10 @@ const CERTIFICATE_NOTICE_MS: u64 = 30 * 24 * 3_600_000;
 const DISK_FREE_PERCENT_MIN: u64 = 10;
 const DISK_FREE_BYTES_MIN: u64 = 2 << 30;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Level {
-    Error,
-    Warning,
-}
-
-#[derive(Debug, Clone, Serialize)]
-pub struct Finding {
-    pub level: Level,
-    pub text: String,
-    /// It stays the same for as long as the fault lasts, while the text can change.
-    pub subject: String,
-    /// One that helps.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub command: Option<String>,
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", word(self.level), plain(&self.text))
-    }
-}
-
-impl Finding {
-    pub fn error(subject: impl Into<String>, text: String) -> Self {
-        Self { level: Level::Error, text, subject: subject.into(), command: None }
-    }
-
-    pub fn warning(subject: impl Into<String>, text: String) -> Self {
-        Self { level: Level::Warning, ..Self::error(subject, text) }
-    }
-
-    #[must_use]
-    pub fn with_command(self, command: impl Into<String>) -> Self {
-        Self { command: Some(command.into()), ..self }
-    }
-}
+/// Most findings that one process may report about itself.
+const OWN_FINDINGS_MAX: usize = 16;
+/// What is said of a process that hangs or is cut off. One that has ended refuses the connection.
+pub const TOO_SLOW: &str = "no answer in time";
 
 /// Errors come first.
 pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
@@ -74,6 +38,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     findings.extend(view.processes.iter().filter_map(|it| of_former_member(view, it)));
     for process in view.active_processes() {
         findings.extend(of_state(view, process));
+        findings.extend(process.status.iter().flat_map(|it| of_own(&process.name, it)));
         findings.extend(of_machine(process, now));
         findings.extend(of_devices(process));
         findings.extend(of_connections(view, process));
@@ -151,24 +116,46 @@ fn of_former_member(view: &ClusterView, process: &ProcessView) -> Option<Finding
     Some(Finding::error(subject, text).with_command(command))
 }
 
+/// What a process reports. It can speak only under its own name.
+pub fn of_own(name: &str, status: &ProcessStatus) -> impl Iterator<Item = Finding> {
+    let mut own: Vec<_> = status.findings.iter().collect();
+    own.sort_by_key(|it| it.level);
+    own.into_iter().take(OWN_FINDINGS_MAX).map(move |it| Finding {
+        level: it.level,
+        text: format!("{name} {}", it.text),
+        subject: format!("own {name} {}", it.subject),
+        command: None,
+        on: it.cure.filter(|cure| *cure != Cure::RulesUpgrade).map(|_| name.to_owned()),
+        cure: it.cure,
+    })
+}
+
 fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
     let (ProcessView { name, http, .. }, reasons) = (process, process.reasons.join("; "));
     let replicas = view.chains.iter().flat_map(|chain| &chain.replicas);
     let mut own = replicas.filter(|replica| replica.node == *name);
     let subject = format!("state {name}");
     let error = |text| Finding::error(&subject, text).with_command("tributary status");
+    let mut reported = process.status.iter().flat_map(|status| &status.findings);
+    let knows_cure = reported.any(|it| it.level == Level::Error && it.cure.is_some());
+    let not_ready = error(format!("{name} is not ready: {reasons}."));
+    let silent = format!("{name} does not answer at {http}: {reasons}.");
     Some(match process.state {
         State::Ready if process.is_drained() => {
             let command =
                 format!("tributary node resume {}", shlex::try_quote(name).unwrap_or_default());
             Finding::warning(&subject, format!("{name} is drained until `{command}`."))
+                .on(name)
                 .with_command(command)
         }
         State::Ready => return None,
-        State::NotReady => error(format!("{name} is not ready: {reasons}.")),
-        State::NoAnswer => error(format!(
-            "{name} does not answer at {http}: {reasons}. Start it, or read its log."
-        )),
+        State::NotReady if knows_cure => not_ready,
+        State::NotReady => not_ready.with_cure(Cure::ReadLog).on(name),
+        // It works, and a quorum may need it.
+        State::NoAnswer if own.any(|it| it.report.is_some()) => {
+            error(format!("{silent} A router reaches it: open that port to this machine."))
+        }
+        State::NoAnswer => error(silent).with_cure(Cure::Restart).on(name),
         State::Hidden => match own.find_map(|it| it.report.as_ref()?.problem.as_ref()) {
             Some(problem) => error(format!("{name} is not ready: {problem}.")),
             None => Finding::warning(
@@ -195,11 +182,11 @@ pub fn of_certificate(name: &str, ends_ms: u64, now: TimeMs) -> Option<Finding> 
 fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
     let (name, mut findings) = (&process.name, Vec::new());
     let ends_ms = process.status.as_ref().and_then(|it| it.certificate_ends_ms);
-    findings.extend(ends_ms.and_then(|ends_ms| of_certificate(name, ends_ms, now)));
+    findings.extend(ends_ms.and_then(|ends_ms| of_certificate(name, ends_ms, now)).map(|it| it.on(name)));
     if let Some(ms) = process.clock_offset_ms.filter(|it| it.unsigned_abs() > CLOCK_OFFSET_MS_MAX) {
         let offset = offset(ms);
         let text = format!("the clock of {name} is off by {offset}: set it by NTP.");
-        findings.push(Finding::warning(format!("clock {name}"), text));
+        findings.push(Finding::warning(format!("clock {name}"), text).with_cure(Cure::SetClock).on(name));
     }
     let is_low = |disk: &Disk| {
         disk.free_bytes < DISK_FREE_BYTES_MIN.max(disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN)
@@ -207,9 +194,7 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
     if let Some(disk) = disks(process).filter(is_low).min_by_key(|disk| disk.free_bytes) {
         let (free, size) = (bytes(disk.free_bytes), bytes(disk.size_bytes));
         let text = format!("the disk of {name} has {free} of {size} free: add space.");
-        let drain = format!("tributary node drain {}", shlex::try_quote(name).unwrap_or_default());
-        let command = process.node().map(|_| drain);
-        findings.push(Finding { command, ..Finding::warning(format!("disk {name}"), text) });
+        findings.push(Finding::warning(format!("disk {name}"), text));
     }
     let of_observer = || process.status.as_ref()?.observer.as_ref()?.packs_problem.as_ref();
     if let Some(problem) = process.node().map_or_else(of_observer, |it| it.packs_problem.as_ref()) {
@@ -264,5 +249,5 @@ fn of_connections(view: &ClusterView, process: &ProcessView) -> Option<Finding> 
     let cut: Vec<_> = cut.map(|(peer, _)| peer.as_str()).collect();
     let (name, peers) = (&process.name, cut.join(", "));
     let text = format!("{name} is not connected to {peers}: its log says why. Does UDP pass?");
-    (!cut.is_empty()).then(|| Finding::warning(format!("peers {name}"), text))
+    (!cut.is_empty()).then(|| Finding::warning(format!("peers {name}"), text).with_cure(Cure::ReadLog).on(name))
 }

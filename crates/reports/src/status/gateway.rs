@@ -5,9 +5,11 @@ use std::net::SocketAddr;
 use tributary_client::wall_clock;
 use tributary_service::status::ProcessStatus;
 
-use super::findings::{Finding, Level, of_certificate, of_process_limits};
+use super::findings::{Cure, Finding, Level, of_certificate, of_own, of_process_limits};
 use super::{ANSWER_WAIT, http_get_within};
 
+/// Its role, and its name as a process.
+pub const GATEWAY: &str = "gateway";
 const NAME: &str = "this machine's gateway";
 /// As in the alert `TributaryIndexLags`.
 const INDEX_LAG_SECONDS_MAX: f64 = 60.0;
@@ -32,7 +34,7 @@ fn of_database(metrics: &str) -> Option<Finding> {
             .filter(|it| *it > INDEX_LAG_SECONDS_MAX)?;
         format!("the index of {NAME} is {lag:.0} s behind the ledger.")
     };
-    Some(Finding::warning("database", text))
+    Some(Finding::warning("database", text).with_command("tributary database status"))
 }
 
 async fn of_status(http: SocketAddr) -> Vec<Finding> {
@@ -45,7 +47,8 @@ async fn of_status(http: SocketAddr) -> Vec<Finding> {
     let status = match status {
         Ok(status) => status,
         Err(reason) => {
-            return vec![warning(format!("{NAME} does not answer at {http}: {reason}."))];
+            let silent = warning(format!("{NAME} does not answer at {http}: {reason}."));
+            return vec![silent.with_cure(Cure::Restart).on(GATEWAY)];
         }
     };
     let mut findings: Vec<_> = of_process_limits(NAME, &status.limits).collect();
@@ -54,6 +57,7 @@ async fn of_status(http: SocketAddr) -> Vec<Finding> {
     }
     let certificate =
         status.certificate_ends_ms.and_then(|it| of_certificate(NAME, it, wall_clock()));
-    findings.extend(certificate.map(|it| Finding { level: Level::Warning, ..it }));
+    let others = of_own(GATEWAY, &status).chain(certificate);
+    findings.extend(others.map(|it| Finding { level: Level::Warning, ..it }));
     findings
 }

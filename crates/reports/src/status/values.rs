@@ -2,13 +2,11 @@
 
 use indicatif::HumanBytes;
 use tributary_client::TimeMs;
+pub use tributary_service::findings::plain;
 use tributary_service::status::Disk;
 
 use super::view::ProcessView;
 use crate::show::times::iso;
-
-/// Most characters of a text that another process has sent.
-const TEXT_CHARS_MAX: usize = 1_000;
 
 /// `None` if the process has not answered.
 pub fn version(process: &ProcessView) -> Option<String> {
@@ -42,9 +40,4 @@ pub fn offset(ms: i64) -> String {
 
 pub fn day(unix_ms: u64) -> String {
     iso(TimeMs::new(unix_ms)).split('T').take(1).collect()
-}
-
-/// Another institution's process must not control this terminal.
-pub fn plain(text: &str) -> String {
-    text.chars().take(TEXT_CHARS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
 }

@@ -40,7 +40,8 @@ pub fn of(view: &ChainView) -> Vec<Finding> {
             "chain {chain} uses bft, but this machine's topology lacks `uses_bft`, so one liar can \
              deceive an empty replica. `tributary chains engine {chain} bft` sets it."
         );
-        findings.push(Finding::warning(format!("topology {chain}"), text));
+        let command = format!("tributary chains engine {chain} bft");
+        findings.push(Finding::warning(format!("topology {chain}"), text).with_command(command));
     }
     findings
 }

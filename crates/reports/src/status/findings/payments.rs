@@ -8,6 +8,7 @@ use crate::status::view::{ChainView, ClusterView, InstitutionView};
 
 /// With fewer, a chain stops as soon as one validator does. The alert rules have the same number.
 const VALIDATORS_MIN: usize = 3;
+const UPGRADE: &str = "tributary rules upgrade";
 
 pub fn of(view: &ClusterView) -> Vec<Finding> {
     let mut findings: Vec<_> = view.institutions.iter().filter_map(of_institution).collect();
@@ -59,7 +60,7 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
         let text = format!("chain {chain} has {count} where it had {most}: one fault stops it.");
         let add = format!("tributary validators add --chain {chain}");
         findings
-            .push(Finding::warning(format!("validators {chain}"), format!("{text} Run `{add}`.")));
+            .push(Finding::warning(format!("validators {chain}"), format!("{text} Run `{add}`.")).with_command(add));
     }
     let is_placed = |number: &&u16| view.replicas.iter().any(|it| it.validator == **number);
     let placed = ledger.validators.iter().filter(is_placed).count();
@@ -142,7 +143,7 @@ fn of_old_rules(view: &ClusterView) -> Option<Finding> {
          `tributary rules upgrade` once every program is upgraded.",
         old.join(", ")
     );
-    (!old.is_empty()).then(|| Finding::warning("old rules", text))
+    (!old.is_empty()).then(|| Finding::warning("old rules", text).with_command(UPGRADE))
 }
 
 /// An added chain may begin with older rules than the others have, and get slots before an upgrade.
@@ -157,7 +158,7 @@ pub(super) fn of_unequal_rules(chains: &[ChainView]) -> Vec<Finding> {
             "chain {chain} has version {version} of the rules, and others have {newest}: accounts \
              there lack the newer rules. Run `tributary rules upgrade`."
         );
-        Some(Finding::warning(format!("rules {chain}"), text))
+        Some(Finding::warning(format!("rules {chain}"), text).with_command(UPGRADE))
     });
     findings.collect()
 }

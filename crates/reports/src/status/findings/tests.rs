@@ -374,3 +374,13 @@ fn a_member_that_has_left_needs_neither_a_key_nor_a_connection() {
     let [voter] = &with(&[0, 1, 2, 3])[..] else { panic!("one finding") };
     assert!(voter.starts_with("error: ") && voter.contains("validators replace 3 --chain 1"));
 }
+
+#[test]
+fn a_ready_process_reports_a_limited_number_of_findings_under_its_own_name() {
+    let found = findings(|status, _| {
+        status.findings = vec![Finding::warning("w", "is slow.".to_owned()); OWN_FINDINGS_MAX];
+        status.findings.push(Finding::error("e", "is stuck.".to_owned()));
+    });
+    assert_eq!(found.len(), OWN_FINDINGS_MAX);
+    assert_eq!(found[..2], ["error: b is stuck.", "warning: b is slow."]);
+}
