@@ -1,6 +1,8 @@
 //! `node drain` and `node resume`: a node gives up leadership before work on its machine, and takes
 //! its share back afterwards.
 
+mod rebuild;
+
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -40,6 +42,17 @@ pub enum NodeCommand {
     /// Wait until a drained node is ready, then let it lead its share of the chains again.
     #[command(alias = "undrain")]
     Resume(Target),
+    /// Set the damaged data of a node of this machine aside, and fetch them from its peers.
+    ///
+    /// Nothing is deleted. The node restarts, and votes again once it has recovered. The command
+    /// refuses while a chain needs the node.
+    Rebuild {
+        #[command(flatten)]
+        target: Target,
+        /// Also without known damage.
+        #[arg(long)]
+        force: bool,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -58,10 +71,11 @@ struct Nodes<'a> {
 }
 
 pub async fn run(layout: &Layout, command: &NodeCommand, format: Format) -> Result<()> {
-    let (NodeCommand::Drain { target, .. } | NodeCommand::Resume(target)) = command;
+    let (NodeCommand::Drain { target, .. } | NodeCommand::Rebuild { target, .. } | NodeCommand::Resume(target)) = command;
     let nodes = Nodes::find(layout, &target.name)?;
     let view = match command {
         NodeCommand::Drain { force, .. } => drain(&nodes, target, *force).await?,
+        NodeCommand::Rebuild { force, .. } => rebuild::run(&nodes, target, *force).await?,
         NodeCommand::Resume(_) => resume(&nodes, target).await?,
     };
     let (mut rows, mut documents) = (Rows::new(&["node", "drained", "leads"]), Vec::new());
@@ -101,11 +115,7 @@ async fn drain(nodes: &Nodes<'_>, target: &Target, force: bool) -> Result<Cluste
 }
 
 async fn resume(nodes: &Nodes<'_>, target: &Target) -> Result<ClusterView> {
-    let unready = |view: &ClusterView| {
-        let process = nodes.processes(view).find(|it| it.state != State::Ready)?;
-        Some(format!("{} is not ready: {}", process.name, process.reasons.join("; ")))
-    };
-    if let (_, Some(unready)) = nodes.wait(target.timeout, unready).await? {
+    if let (_, Some(unready)) = nodes.wait(target.timeout, |it| nodes.unready(it)).await? {
         bail!("{unready}. Nothing was changed. Stop no other machine");
     }
     let was_drained = nodes.set_drained(false)?;
@@ -175,11 +185,16 @@ impl<'a> Nodes<'a> {
         stops::obstacle(view, &Vec::from_iter(self.found.iter().map(|(name, _)| name.as_str())))
     }
 
+    fn unready(&self, view: &ClusterView) -> Option<String> {
+        let process = self.processes(view).find(|it| it.state != State::Ready)?;
+        Some(format!("{} is not ready: {}", process.name, process.reasons.join("; ")))
+    }
+
     /// Why the drain is not complete.
     fn leads(&self, view: &ClusterView) -> Option<String> {
         self.processes(view).filter(|process| !process.is_older()).find_map(|process| {
             let (name, led) = (&process.name, view.led_by(&process.name));
-            if process.status.is_some() && !process.is_drained() {
+            if process.node().is_some() && !process.is_drained() {
                 return Some(format!("{name} has not noticed the drain"));
             }
             (!led.is_empty()).then(|| format!("{name} still leads chain {}", led.join(", ")))

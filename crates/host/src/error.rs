@@ -51,6 +51,22 @@ pub enum StartError {
     Threads(#[from] rayon::ThreadPoolBuildError),
 }
 
+impl StartError {
+    /// Whether `tributary node rebuild` is the cure. A state with right checksums that the replica rejects
+    /// is no damage: it may be that of a later release, or evidence.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Storage(fault) | Self::Packs(PacksError::Storage(fault)) => match fault {
+                StorageFault::OtherFormat { found, .. } => found.parse::<u32>().is_err(),
+                fault => matches!(fault, StorageFault::Corrupt { .. }),
+            },
+            Self::Replica { error, .. } => matches!(error, tributary_replica::StartError::Log(_)),
+            error => matches!(error, Self::DataDir(DataDirError::Damaged(_))),
+        }
+    }
+}
+
 /// Why a running node ended by itself.
 #[derive(Debug, Error)]
 pub enum HostError {

@@ -15,6 +15,7 @@ pub mod node_keys;
 pub(crate) mod priority;
 pub mod program;
 mod readiness;
+pub(crate) mod rebuild;
 mod replicas;
 pub(crate) mod status;
 pub(crate) mod stop;

@@ -7,6 +7,7 @@
 //! ```
 
 pub(crate) mod log;
+pub(crate) mod scrub;
 pub(crate) mod sealed;
 pub(crate) mod snapshots;
 mod unsaved;

@@ -31,6 +31,8 @@ pub(crate) struct Checkpoints {
     /// Whether storage has a complete state, so that the next checkpoint needs only the changed
     /// pages.
     has_base: bool,
+    /// The stored state cannot be read, and no save has begun since.
+    is_damaged: bool,
     /// Index of the last durable checkpoint; 0 for none.
     durable: u64,
     /// The log's files take too much space: no tail of the log is kept before the next checkpoint.
@@ -58,6 +60,7 @@ impl Checkpoints {
             bytes,
             saving: None,
             has_base: restored.is_some(),
+            is_damaged: false,
             durable: restored.unwrap_or(0),
             space_wanted: false,
             saves_space: false,
@@ -76,7 +79,7 @@ impl Checkpoints {
         let grown = self.bytes >= self.limits.checkpoint_after_bytes
             || self.blocks >= self.limits.checkpoint_after_blocks
             || ((self.space_wanted || self.every_block_wanted) && self.blocks > 0);
-        self.saving.is_none() && grown
+        self.saving.is_none() && (grown || self.is_damaged)
     }
 
     /// Whether a checkpoint may be due after the next few blocks.
@@ -92,14 +95,16 @@ impl Checkpoints {
     pub fn begin(&mut self, index: u64) -> bool {
         self.blocks = 0;
         self.bytes = 0;
+        self.is_damaged = false;
         self.saving = Some(index);
         self.saves_space |= std::mem::take(&mut self.space_wanted);
         !std::mem::replace(&mut self.has_base, true)
     }
 
-    /// The next checkpoint must contain the whole state.
+    /// A checkpoint of the whole state is due.
     pub fn forget_base(&mut self) {
         self.has_base = false;
+        self.is_damaged = true;
     }
 
     pub fn is_saving(&self) -> bool {
@@ -118,7 +123,7 @@ impl Checkpoints {
 
     /// Whether a durable checkpoint covers all executed blocks.
     pub fn is_complete(&self) -> bool {
-        self.saving.is_none() && self.blocks == 0
+        self.saving.is_none() && self.blocks == 0 && !self.is_damaged
     }
 
     /// The log's files take too much space.
@@ -192,6 +197,9 @@ mod tests {
         assert_eq!(checkpoints.saved(10).bytes, 500);
         assert!(checkpoints.is_due());
         assert!(!checkpoints.begin(20));
+        checkpoints.saved(20);
+        checkpoints.forget_base();
+        assert!(checkpoints.is_due() && !checkpoints.is_complete() && checkpoints.begin(20));
         assert!(!Checkpoints::new(limits(), 0, Some(7)).begin(17));
     }
 

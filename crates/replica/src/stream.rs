@@ -182,10 +182,13 @@ impl Replica {
         }
     }
 
-    /// The host has found a damaged page in a checkpoint. The next one contains the whole state.
+    /// The host has found a damaged page in a checkpoint. The whole state is saved anew.
     pub fn handle_checkpoint_damaged(&mut self) {
         self.streams.kept = None;
         self.checkpoints.forget_base();
+        if !self.is_stopped() && !self.is_header_unrecorded && !self.reserves_checkpoint() {
+            self.save_checkpoint_if_due();
+        }
     }
 }
 

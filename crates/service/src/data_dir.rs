@@ -16,6 +16,7 @@
 //! data_dir/cluster            hash of the genesis, once it is confirmed
 //! data_dir/drained            exists from `tributary node drain` until `node resume`
 //! data_dir/evidence/N.json    double signatures on chain N, if there are any
+//! data_dir/rebuild            the request of `tributary node rebuild`; `rebuilding` once it is begun
 //! data_dir/restoring/         the data that `tributary backup restore` is making
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
@@ -23,6 +24,8 @@
 //! data_dir/returning/unknown  exists until the node has learnt which chains the ledger had given to the
 //!                             lost disk
 //! ```
+
+pub mod rebuild;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -84,9 +87,14 @@ pub enum DataDirError {
     NotNew { peer: String },
     #[error(
         "{path} {what}, {peer} has seen later data of this node: mount the right disk, or if that \
-         is lost, move the directory away and use `--create-data replacement`"
+         is lost, run `tributary node rebuild NODE --force`, or move the directory away and use \
+         `--create-data replacement`"
     )]
     Outdated { path: String, what: &'static str, peer: String },
+    #[error("{0} is damaged")]
+    Damaged(String),
+    #[error("the node restarts for `tributary node rebuild`")]
+    Rebuilds,
     #[error("{path}: {source}")]
     Io { path: String, source: io::Error },
 }
@@ -206,7 +214,7 @@ pub fn was_used(data_dir: &Path) -> Result<bool, DataDirError> {
 pub fn generation(data_dir: &Path) -> Result<u64, DataDirError> {
     let file = data_dir.join(GENERATION);
     let Some(text) = read(&file)? else { return Ok(0) };
-    text.trim().parse().map_err(io::Error::other).map_err(at(&file))
+    text.trim().parse().map_err(|_| DataDirError::Damaged(file.display().to_string()))
 }
 
 /// # Errors
@@ -224,7 +232,10 @@ pub fn peer_generations<T: DeserializeOwned>(
 ) -> Result<BTreeMap<String, T>, DataDirError> {
     let file = data_dir.join(PEERS);
     let table = toml::from_str(&read(&file)?.unwrap_or_default());
-    table.map_err(|error| io::Error::other(error.message().to_owned())).map_err(at(&file))
+    Ok(table.unwrap_or_else(|error| {
+        tracing::warn!("{} is damaged, and is made again: {}", file.display(), error.message());
+        BTreeMap::new()
+    }))
 }
 
 /// If this record is lost, the one before it stays.
@@ -260,10 +271,11 @@ pub fn outdated(data_dir: &Path, peer: &str, generation: u64) -> DataDirError {
 /// [`DataDirError::OtherCluster`], [`DataDirError::Io`].
 pub fn check_cluster(data_dir: &Path, expected: &Hash) -> Result<bool, DataDirError> {
     let file = data_dir.join(CLUSTER);
-    if !exists(&file)? {
+    let Some(stored) = read(&file)?.map(|text| text.trim().to_owned()) else { return Ok(false) };
+    if stored.is_empty() || !stored.bytes().all(|it| it.is_ascii_hexdigit()) {
+        tracing::warn!("{} is damaged, and is made again", file.display());
         return Ok(false);
     }
-    let stored = fs::read_to_string(&file).map_err(at(&file))?.trim().to_owned();
     if stored == expected.to_string() {
         return Ok(true);
     }
@@ -284,7 +296,11 @@ pub fn record_cluster(data_dir: &Path, cluster: &Hash) -> Result<(), DataDirErro
 
 /// `None` if there is no such file.
 fn read(file: &Path) -> Result<Option<String>, DataDirError> {
-    exists(file)?.then(|| fs::read_to_string(file).map_err(at(file))).transpose()
+    match fs::read(file) {
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(at(file)(error)),
+    }
 }
 
 fn replace(file: &Path, content: &str) -> Result<(), DataDirError> {

@@ -243,7 +243,7 @@ impl BodyFiles {
         self.directory.join(chain.to_string())
     }
 
-    fn path(&self, chain: ChainId, sequence: u64) -> PathBuf {
+    pub(crate) fn path(&self, chain: ChainId, sequence: u64) -> PathBuf {
         self.of_chain(chain).join(sequence.to_string())
     }
 

@@ -47,10 +47,45 @@ impl Checkpoints {
     /// # Errors
     /// [`StorageFault`].
     pub fn keep(&mut self, chain: ChainId) -> Result<Arc<KeptCheckpoint>, StorageFault> {
-        let places = self.saved(chain)?.map(|(_, table)| table.pages).unwrap_or_default();
+        let places = self.places(chain)?;
         let kept = Arc::new(KeptCheckpoint::new(chain, self.files.clone(), places));
         self.kept.push(Arc::downgrade(&kept));
         Ok(kept)
+    }
+
+    /// The pages of the chain's last checkpoint, in their order on the disk.
+    ///
+    /// # Errors
+    /// [`StorageFault`].
+    pub fn places(&self, chain: ChainId) -> Result<Vec<PagePlace>, StorageFault> {
+        let mut places = self.saved(chain)?.map(|(_, table)| table.pages).unwrap_or_default();
+        places.sort_unstable_by_key(|place| (place.segment(), place.offset));
+        Ok(places)
+    }
+
+    /// Reads about `bytes` of pages from the end of `rest`, and removes them from it. Returns the bytes read.
+    ///
+    /// # Errors
+    /// [`StorageFault`], but not for pages that a later checkpoint has replaced.
+    pub fn check(&self, chain: ChainId, rest: &mut Vec<PagePlace>, bytes: usize) -> Result<usize, StorageFault> {
+        let (mut first, mut read) = (rest.len(), 0);
+        while first > 0 && read < bytes {
+            first -= 1;
+            read += rest[first].length as usize;
+        }
+        if let Err(fault) = self.files.read_each(chain, rest[first..].iter().copied(), drop) {
+            let live = self.saved(chain)?.map(|(_, table)| table.pages).unwrap_or_default();
+            let is_live = |place: &PagePlace| {
+                live.binary_search_by_key(&place.key, |it| it.key).is_ok_and(|at| live[at] == *place)
+            };
+            if rest[first..].iter().all(is_live) {
+                return Err(fault);
+            }
+            rest.retain(is_live);
+        } else {
+            rest.truncate(first);
+        }
+        Ok(read)
     }
 
     /// The height of the chain's last checkpoint; 0 if it has none.

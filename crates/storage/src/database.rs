@@ -21,7 +21,7 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rocksdb::{
     Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBIterator, FlushOptions, IteratorMode,
@@ -42,7 +42,7 @@ use crate::marks::MarkStore;
 use crate::pack_index::PackIndex;
 use crate::page_files::PageFiles;
 use crate::sealed::SealedPages;
-use crate::values;
+use crate::{damage, values};
 
 const ENGINE_DIRECTORY: &str = "rocksdb";
 const PAGES_DIRECTORY: &str = "pages";
@@ -88,15 +88,16 @@ impl Default for DatabaseLimits {
 /// The open database.
 #[derive(Clone)]
 pub struct Database {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
-struct Shared {
-    rocksdb: DB,
+pub(crate) struct Shared {
+    pub(crate) rocksdb: DB,
     path: PathBuf,
     bodies: BodyFiles,
     sealed: SealedPages,
-    directory: LockedDirectory,
+    pub(crate) damage: OnceLock<String>,
+    pub(crate) directory: LockedDirectory,
 }
 
 impl Database {
@@ -116,16 +117,19 @@ impl Database {
         let is_direct = supports_direct_io(&directory.path().join(FORMAT_FILE));
         options.set_use_direct_io_for_flush_and_compaction(is_direct);
         options.set_use_direct_reads(is_direct);
-        let families = Family::ALL
-            .iter()
-            .map(|family| Ok(ColumnFamilyDescriptor::new(family.name(), family.options(&cache)?)));
+        let damage = damage::load(directory.path())?;
+        let families = Family::ALL.iter().map(|family| {
+            let mut options = family.options(&cache)?;
+            options.set_disable_auto_compactions(damage.get().is_some());
+            Ok(ColumnFamilyDescriptor::new(family.name(), options))
+        });
         let rocksdb = families
             .collect::<Result<Vec<_>, _>>()
             .and_then(|families| DB::open_cf_descriptors(&options, &path, families))
             .map_err(|error| rocksdb_fault(format!("open database {}", path.display()), &error))?;
         let bodies = BodyFiles::new(directory.path().join(BODIES_DIRECTORY));
         let sealed = SealedPages::new(directory.path().join(SEALED_DIRECTORY));
-        let shared = Shared { rocksdb, path, bodies, sealed, directory };
+        let shared = Shared { rocksdb, path, bodies, sealed, damage, directory };
         let database = Self { shared: Arc::new(shared) };
         database.blocks().remove_unsynced(database.checkpoints().synced_bodies()?)?;
         Ok(database)
@@ -191,7 +195,8 @@ impl Database {
         read: impl FnOnce(&[u8]) -> Result<T, StorageFault>,
     ) -> Result<Option<T>, StorageFault> {
         let found = self.shared.rocksdb.get_pinned_cf(self.handle(family), key);
-        let found = found.map_err(|error| rocksdb_read_fault(family.describe(key), &error))?;
+        let found = found.map_err(|error| rocksdb_read_fault(family.describe(key), &error));
+        let found = found.inspect_err(|fault| self.note_if_in_table(fault))?;
         found.map(|value| read(open_value(family, key, &value)?)).transpose()
     }
 
@@ -230,6 +235,7 @@ impl Database {
             .rocksdb
             .write_opt(batch, &options)
             .map_err(|error| rocksdb_fault(self.describe_action(action), &error))
+            .inspect_err(|fault| self.note_if_corrupt(fault))
     }
 
     /// Makes everything written so far durable, atomically.
@@ -241,6 +247,7 @@ impl Database {
             .rocksdb
             .flush_cfs_opt(&families, &options)
             .map_err(|error| rocksdb_fault(self.describe_action(action), &error))
+            .inspect_err(|fault| self.note_if_corrupt(fault))
     }
 
     /// Visits a chain's entries from `start` on, in the given direction, until `visit` returns
@@ -259,6 +266,7 @@ impl Database {
         let mode = IteratorMode::From(start, direction);
         let entries = self.shared.rocksdb.iterator_cf_opt(self.handle(family), options, mode);
         visit_each(family, entries, || format!("{} of chain {chain}", family.name()), visit)
+            .inspect_err(|fault| self.note_if_in_table(fault))
     }
 
     /// Visits all entries of a family, of all chains, until `visit` returns [`Scan::Stop`].
@@ -269,10 +277,13 @@ impl Database {
     ) -> Result<(), StorageFault> {
         let entries = self.shared.rocksdb.iterator_cf(self.handle(family), IteratorMode::Start);
         visit_each(family, entries, || family.name().to_owned(), visit)
+            .inspect_err(|fault| self.note_if_in_table(fault))
     }
 
     pub(crate) fn compact(&self, family: Family, start: &[u8], end: &[u8]) {
-        self.shared.rocksdb.compact_range_cf(self.handle(family), Some(start), Some(end));
+        if self.damage().is_none() {
+            self.shared.rocksdb.compact_range_cf(self.handle(family), Some(start), Some(end));
+        }
     }
 
     pub(crate) fn handle(&self, family: Family) -> &ColumnFamily {

@@ -24,8 +24,7 @@ pub struct KeptCheckpoint {
 }
 
 impl KeptCheckpoint {
-    pub(crate) fn new(chain: ChainId, files: PageFiles, mut places: Vec<PagePlace>) -> Self {
-        places.sort_unstable_by_key(|place| (place.segment(), place.offset));
+    pub(crate) fn new(chain: ChainId, files: PageFiles, places: Vec<PagePlace>) -> Self {
         let (mut pages, mut bytes) = (Vec::with_capacity(places.len()), 0);
         for place in places {
             pages.push((bytes, place));

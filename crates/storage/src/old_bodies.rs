@@ -80,7 +80,13 @@ fn move_if_old(
             return Err(io::ErrorKind::Interrupted.into());
         }
     }
-    tributary_files::rename(&draft, target)?;
+    // A database that was set aside may still link to a file of this name.
+    let (mut target, mut taken) = (target.to_owned(), 0_u32);
+    while target.try_exists()? {
+        taken += 1;
+        target.set_extension(taken.to_string());
+    }
+    tributary_files::rename(&draft, &target)?;
     if link.is_symlink() {
         fs::remove_file(&link)?;
     }

@@ -120,6 +120,17 @@ impl Machine<'_> {
         self.start_units();
     }
 
+    /// Types a command that makes a process end, and starts that again as systemd does.
+    pub fn succeeds_with_restart(&mut self, line: &str) {
+        let mut command = self.command(line).spawn().expect("tributary runs");
+        wait_until(line, STATUS_WAIT, || {
+            self.running.retain_mut(|(_, child)| child.try_wait().expect("a child").is_none());
+            self.start_units();
+            command.try_wait().expect("a child").is_some()
+        });
+        assert!(command.wait().expect("it has ended").success(), "{line}\n{}", self.logs());
+    }
+
     /// No secret is in a file that was sent, or readable by other users.
     pub fn assert_secrets_stayed(&self) {
         let files =

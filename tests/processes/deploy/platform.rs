@@ -86,6 +86,7 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
     alpha.says("tributary status --wait 60", 0, "");
     lose_only_the_log(&mut delta, &first_proof);
     alpha.says("tributary status --wait 60", 0, "");
+    rebuild_damaged_data(&mut bravo, &mut charlie);
     // Only the genesis tells the key of a first machine that is dead.
     charlie.stop();
     alpha.says("tributary machines remove charlie --shrink", 0, "The batch key");
@@ -108,6 +109,20 @@ fn damage_the_topology(bravo: &mut Machine) {
     wait_until("bravo stops it again", LIMIT, || {
         bravo.log("shard-node").contains("validator 1 has left chain 1")
     });
+}
+
+fn rebuild_damaged_data(bravo: &mut Machine, charlie: &mut Machine) {
+    let cure = "tributary node rebuild charlie-shard";
+    fs::write(charlie.data().join("shard-node/database/format"), [0xff]).expect("written");
+    charlie.restart();
+    wait_until("charlie waits", LIMIT, || charlie.log("shard-node").contains(cure));
+    bravo.says("tributary status", 1, "node rebuild charlie-shard");
+    bravo.says("tributary node drain bravo-shard --force", 0, "");
+    charlie.says(&format!("{cure} --force --timeout 1s"), 1, "would stop without charlie-shard");
+    bravo.says("tributary node resume bravo-shard", 0, "");
+    charlie.succeeds_with_restart(cure);
+    charlie.says(cure, 0, "nothing is set aside");
+    bravo.wait_for_status("no longer needs");
 }
 
 fn its_seed_stays_a_file(delta: &mut Machine) {

@@ -40,6 +40,7 @@ use crate::node::network::PeerNetwork;
 use crate::node::stop::{Stop, StopState};
 use crate::server::refusals::Refusals;
 use crate::storage::log::{LogJob, SharedLog};
+use crate::storage::scrub::released_pages;
 use crate::storage::sealed::SealedJobs;
 
 /// How long a stopping leader waits for another replica to lead.
@@ -386,6 +387,9 @@ impl ChainDriver {
             Request::BeginEpoch { start, reply } => self.begin_epoch(*start, reply),
             Request::ResidentPages { pages, reply } => {
                 self.answer(reply, Ok(resident_pages(self.replica.ledger(), &pages)));
+            }
+            Request::ReleasedPages { from, reply } => {
+                self.answer(reply, Ok(released_pages(self.replica.ledger(), from)));
             }
             Request::CertificateWanted => self.replica.handle_certificate_wanted(),
             Request::Messages { range, reply } => self.answer(reply, Ok(self.messages(range))),

@@ -8,7 +8,7 @@ use tokio::sync::{oneshot, watch};
 use tributary_chain::channel::OutboxSlice;
 use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
-use tributary_ledger::sealed::{SealedInfo, SealedPage};
+use tributary_ledger::sealed::{SealedId, SealedInfo, SealedPage};
 use tributary_types::{AccountId, ChainId, PublicKey};
 use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::query::EngineStatus;
@@ -131,6 +131,11 @@ impl ChainHandle {
         pages: Vec<SealedInfo>,
     ) -> Result<Vec<SealedPage>, NodeError> {
         self.call(|reply| Request::ResidentPages { pages, reply }, stopping()).await
+    }
+
+    /// The next sealed pages of a log that are only on disk. `None` while the replica still loads them.
+    pub async fn released_pages(&self, from: SealedId) -> Result<Option<Vec<SealedInfo>>, NodeError> {
+        self.call(|reply| Request::ReleasedPages { from, reply }, stopping()).await
     }
 
     /// Has the last executed block certified. The certificate is published.

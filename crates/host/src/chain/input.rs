@@ -114,6 +114,12 @@ pub enum Request {
         pages: Vec<SealedInfo>,
         reply: ReplySender<Vec<SealedPage>>,
     },
+    /// The next sealed pages of a log that are only on disk.
+    ReleasedPages {
+        from: sealed::SealedId,
+        /// `None` while the replica still loads its pages.
+        reply: ReplySender<Option<Vec<SealedInfo>>>,
+    },
     /// Have the last executed block certified, if it is not yet. There is no reply: the
     /// certificate is published.
     CertificateWanted,

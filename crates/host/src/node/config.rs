@@ -130,6 +130,8 @@ pub struct Limits {
     pub archive_reads_max: usize,
     /// Threads that read old blocks from the archive.
     pub archive_read_threads: usize,
+    /// How fast the node reads its own data in search of damage. 0 turns that off.
+    pub scrub_bytes_per_second: u64,
     /// Payments in decoded blocks that are cached for readers.
     pub cached_payments_max: usize,
     /// Requests that may wait for a newer block or for a certificate.
@@ -167,6 +169,7 @@ impl Default for Limits {
             archive_writes_max: 512,
             archive_reads_max: 1_024,
             archive_read_threads: 2,
+            scrub_bytes_per_second: 8 << 20,
             cached_payments_max: 262_144,
             waiters_max: 1_024,
             signature_threads: 0,

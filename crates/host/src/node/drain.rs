@@ -10,8 +10,9 @@ use tributary_replica::LeadPolicy;
 use tributary_service::data_dir::{self, DataDirError};
 
 use crate::node::config::NodeConfig;
+use crate::node::rebuild;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+pub const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub struct Drain {
@@ -32,11 +33,12 @@ impl Drain {
         LeadPolicy { is_drained: self.is_drained.load(Ordering::Relaxed), spreads: self.spreads }
     }
 
-    /// Ends only if the data directory cannot be read.
+    /// Ends only if the data directory cannot be read, or is to be rebuilt.
     pub async fn follow(self: Arc<Self>) -> Result<(), DataDirError> {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             self.check()?;
+            rebuild::check_not_wanted(&self.data_dir)?;
         }
     }
 

@@ -57,6 +57,8 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_sealed_memory_bytes", "Memory for the index of sealed keys, and for unsaved pages."),
     ("tributary_sealed_missing_pages", "Sealed pages that a replica must load before it executes."),
     ("tributary_sealed_fetched_pages_total", "Missing or damaged sealed pages fetched from peers."),
+    ("tributary_scrub_bytes_total", "Bytes that were read in search of damage."),
+    ("tributary_scrub_repairs_total", "Blocks, checkpoints and sealed pages that were found damaged, and repaired."),
     ("tributary_owner_signatures_total", "Signatures of owners that were verified or remembered."),
     ("tributary_overloaded_total", "Requests answered overloaded. Chain all: refused unread."),
     ("tributary_quota_admitted_total", "Payments, legs and operations admitted under a quota."),
@@ -68,6 +70,8 @@ pub const HELP: &[(&str, &str)] = &[
 
 /// Prometheus sees that a counter grows only if it has seen it before.
 pub fn start_counters() {
+    scrubbed(0);
+    repaired(0);
     for what in ["read", "request", "revoked"] {
         counter!("tributary_denied_total", "what" => what).increment(0);
     }
@@ -264,6 +268,14 @@ impl SignatureMetrics {
         self.remembered.increment(remembered as u64);
         self.verified.increment(verified as u64);
     }
+}
+
+pub fn scrubbed(bytes: u64) {
+    counter!("tributary_scrub_bytes_total").increment(bytes);
+}
+
+pub fn repaired(records: u64) {
+    counter!("tributary_scrub_repairs_total").increment(records);
 }
 
 /// Sets how many chains keep old log files in place.

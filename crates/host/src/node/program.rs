@@ -7,12 +7,12 @@ use clap::{Args as _, Command, FromArgMatches as _};
 use tributary_service::args::exit;
 use tributary_service::data_dir::{self, Origin};
 use tributary_service::topology::NodeRole;
-use tributary_service::{ServiceArgs, runtime, settings, telemetry};
+use tributary_service::{ServiceArgs, runtime, settings, telemetry, wall_clock};
 
 use crate::node::checked::Checked;
 use crate::node::config::NodeConfig;
 use crate::node::host::Host;
-use crate::node::measure;
+use crate::node::{measure, rebuild};
 use crate::node::survey::create_data;
 
 /// The command line of such a program.
@@ -55,12 +55,21 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
     }
     if arguments.service.check {
         data_dir::check_cluster(data_dir, &checked.cluster.hash)?;
-        return Ok(data_dir::check(data_dir)?);
+        if !data_dir::rebuild::is_wanted(data_dir, wall_clock())? {
+            data_dir::check(data_dir)?;
+        }
+        return Ok(());
     }
     settings::log_effective(&checked.config);
     let metrics = telemetry::install_metrics()?;
     telemetry::describe_metrics(measure::HELP);
     measure::start_counters();
-    Host::start(checked, Some(metrics))?.run()?;
+    let (node, data_dir) = (checked.node.clone(), data_dir.clone());
+    match Host::start(checked, Some(metrics.clone())) {
+        Err(error) if error.is_damage() => {
+            runtime::builder().build()?.block_on(rebuild::wait(&node, &data_dir, &error, metrics))?;
+        }
+        started => started?.run()?,
+    }
     Ok(())
 }

@@ -14,7 +14,9 @@ use crate::history::packs::Packs;
 use crate::node::config::NodeConfig;
 use crate::node::drain::Drain;
 use crate::node::readiness::NodeReadiness;
+use crate::node::rebuild;
 use crate::node::topology_follower::PeerNodes;
+use crate::storage::scrub::Scrub;
 
 /// The limits that the node's peers share.
 pub type SharedLimits = Vec<(Limit, Arc<FairLimit>)>;
@@ -35,6 +37,7 @@ pub struct StatusSources {
     pub server: ServerState,
     pub devices: Vec<Arc<DeviceKey>>,
     pub packs: Option<Arc<Packs>>,
+    pub scrub: Arc<Scrub>,
 }
 
 impl StatusSources {
@@ -67,6 +70,9 @@ impl StatusSources {
         });
         status.devices = self.devices.iter().map(|device| device.status()).collect();
         status.limits.extend(self.limits());
+        status.findings.extend(self.scrub.findings());
+        let is_complete = status.reasons.is_empty() && !self.readiness.may_lack_blocks();
+        status.findings.extend(rebuild::finding_of_kept(&self.config.data_dir, is_complete));
         status.findings.extend(self.readiness.long_pauses());
     }
 

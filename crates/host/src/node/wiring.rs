@@ -15,7 +15,7 @@
 //! | `store-call` | one call to that store | until it returns |
 //! | `snapshot-N` | the check of a fetched snapshot, or freeing the state that it replaces | until that is done |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
-//! | runtime workers | connections, ticks, admission, long polls, each chain's backfill and jobs on sealed pages | until the last reply is sent |
+//! | runtime workers | connections, ticks, admission, long polls, each chain's backfill, scrub and jobs on sealed pages | until the last reply is sent |
 //! | runtime's blocking threads | reads of the archive, writes of fetched blocks, sealed pages, HTTP pages | until the last reply is sent |
 //!
 //! Order of start: check everything, take the ports, open the data, restore the replicas, start
@@ -43,6 +43,7 @@ use crate::node::host::Host;
 use crate::node::hosted::HostedChains;
 use crate::node::identity;
 use crate::node::readiness::NodeReadiness;
+use crate::node::rebuild;
 use crate::node::replicas::{ReplicaStarter, Replicas, lost_disk};
 use crate::node::status::{ServerState, StatusSources};
 use crate::node::stop::Stop;
@@ -53,6 +54,7 @@ use crate::server::receipts::RECEIPT_THREADS;
 use crate::server::{Peers, Server};
 use crate::signatures::SignaturePool;
 use crate::storage::log::{self, LogJob};
+use crate::storage::scrub::{SCRUB_THREADS, Scrub};
 use crate::storage::sealed::SEALED_THREADS;
 use crate::storage::{self, Storage};
 
@@ -69,9 +71,8 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let limits = &checked.config.limits;
     let runtime = runtime(limits.archive_read_threads, checked.hosted.len() + LATER_REPLICAS)?;
     let (handle, entered) = (runtime.handle().clone(), runtime.enter());
-    let observer = runtime.block_on(observer(&checked))?;
-    let stop = Arc::new(Stop::default());
-    let (storage, revocation_file) = open(&checked, &stop)?;
+    let (observer, stop) = (runtime.block_on(observer(&checked))?, Arc::new(Stop::default()));
+    let (storage, revocation_file) = open(&checked, &stop, &runtime)?;
     let endpoint = Endpoint::client(&checked.credentials)?;
     let mut links = NodeLinks::new(endpoint.clone());
     let confirmation = identity::confirm(&checked, &storage, &mut links)?;
@@ -84,6 +85,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         SignaturePool::new(limits.signature_threads, limits.remembered_signatures_max)?;
     let starter = ReplicaStarter {
         checked: Arc::clone(&checked),
+        scrub: Scrub::new(storage.database.clone(), limits.scrub_bytes_per_second),
         storage: Arc::new(storage),
         follower: TopologyFollower::new(links, &checked),
         chains: HostedChains::default(),
@@ -180,12 +182,14 @@ fn with_status(
         server,
         devices: checked.keys.devices(),
         packs: node.storage.packs.clone(),
+        scrub: Arc::clone(&node.scrub),
     };
     let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
     observer.with_details(move |status| sources.complete(status))
 }
 
-fn open(checked: &Checked, stop: &Arc<Stop>) -> Result<(Storage, RevocationFile), StartError> {
+fn open(checked: &Checked, stop: &Arc<Stop>, runtime: &Runtime) -> Result<(Storage, RevocationFile), StartError> {
+    runtime.block_on(rebuild::carry_out(checked))?;
     let data_dir = &checked.config.data_dir;
     data_dir::check(data_dir)?;
     let log_bytes = checked.config.limits.log_bytes(checked.hosted.len());
@@ -202,7 +206,7 @@ fn runtime(archive_read_threads: usize, chains: usize) -> Result<Runtime, StartE
     let others = COMPARE_THREADS + RECEIPT_THREADS + PAGE_THREADS + chains * SEALED_THREADS;
     // For queries, receipts and duplicates; and each chain's backfill can wait for the store.
     let for_store = 3 * STORE_READ_THREADS + chains;
-    let blocking = archive_read_threads.saturating_add(others + for_store);
+    let blocking = archive_read_threads.saturating_add(others + for_store + SCRUB_THREADS);
     builder.thread_name("runtime").max_blocking_threads(blocking);
     Ok(builder.build()?)
 }

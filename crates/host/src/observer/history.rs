@@ -40,6 +40,7 @@ use crate::history::archive::marks::background::Background;
 use crate::history::archive::verify::{ChainRules, ValidatorSets};
 use crate::history::packs::{self, Packs, Removal};
 use crate::node::stop::Stop;
+use crate::storage::scrub::{Part, Scrub};
 use crate::storage::sealed::ChainPages;
 
 const FOLDER: &str = "blocks";
@@ -55,6 +56,7 @@ pub struct History {
     pub stop: Arc<Stop>,
     pub packs: Option<Arc<Packs>>,
     database: Database,
+    scrub: Arc<Scrub>,
     marks: Arc<Marks>,
     /// With the chains that the executed HF chain has added.
     genesis: Mutex<Arc<Genesis>>,
@@ -139,6 +141,7 @@ impl History {
             stop,
             packs,
             marks: Arc::new(Marks::new(database.marks())),
+            scrub: Scrub::new(database.clone(), shared.limits.scrub_bytes_per_second),
             database,
             genesis: Mutex::new(Arc::clone(&shared.genesis)),
             chains: Mutex::default(),
@@ -176,6 +179,9 @@ impl History {
             threads.others.push(shared.supervisor.thread("packs", move || packs.run(&marks))?);
         }
         while shared.restores.verified() == self.epochs {
+            if let Some(damage) = self.database.damage() {
+                return Err(ObserverError::Damaged(damage.to_owned()));
+            }
             self.start_new_chains(shared, threads)?;
             if !shared.stop.pause(CHECK_INTERVAL) {
                 return Ok(End::Stopped);
@@ -313,10 +319,12 @@ fn start_upkeep(
         refusals: Arc::default(),
     });
     let backfill = backfill.with_packs(history.packs.clone());
+    let scrub = Arc::clone(&history.scrub).run(handle.clone(), vec![Part::Blocks]);
     let _entered = shared.runtime.enter();
     shared.supervisor.task(&format!("repairs-{chain}"), async {
         tokio::select! {
             result = backfill.run() => result,
+            _ = scrub => Ok(()),
             _ = ended => Ok(()),
         }
     });

@@ -182,7 +182,7 @@ impl ChainPages {
     }
 
     /// Replaces those of the pages that are damaged.
-    async fn check(&self, pages: Vec<SealedInfo>) -> Result<(), StorageFault> {
+    pub async fn check(&self, pages: Vec<SealedInfo>) -> Result<(), StorageFault> {
         let read = |store: &SealedPages, chain, it: &SealedInfo| store.page(chain, it).map(drop);
         let mut pages = VecDeque::from(pages);
         while let Some(page) = pages.pop_front() {

@@ -51,11 +51,16 @@ impl KeptSnapshots {
         let Some(checkpoint) = found else { return Ok(None) };
         let bytes = checkpoint.read(offset, SNAPSHOT_PART_BYTES_MAX).inspect_err(|fault| {
             if let StorageFault::Corrupt { .. } = fault {
-                self.is_damaged.store(true, Ordering::Relaxed);
+                self.note_damage();
                 self.lock().remove(&index);
             }
         })?;
         Ok(Some(SnapshotPart { total_bytes: checkpoint.bytes(), bytes }))
+    }
+
+    /// Has the chain save its whole state anew.
+    pub fn note_damage(&self) {
+        self.is_damaged.store(true, Ordering::Relaxed);
     }
 
     /// Whether a read has found a damaged page since the last call.

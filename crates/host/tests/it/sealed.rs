@@ -2,6 +2,7 @@
 //! after a lost disk, and in a backup.
 
 mod checkpoints;
+mod damage;
 
 use std::fs;
 use std::path::PathBuf;

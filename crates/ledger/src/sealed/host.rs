@@ -77,6 +77,15 @@ impl Ledger {
         log.pages.keys().map(|number| log.info(*number))
     }
 
+    /// The pages of a log that are not in memory, from this one on.
+    pub fn released_sealed(&self, from: SealedId) -> impl Iterator<Item = SealedInfo> {
+        let log = self.core.terms.sealed.log(from.log);
+        let mut resident = Vec::from_iter(log.resident.values().map(|it| it.page.id.number));
+        resident.sort_unstable();
+        let numbers = log.pages.range(from.number..).map(|(number, _)| *number);
+        numbers.filter(move |it| resident.binary_search(it).is_err()).map(|number| log.info(number))
+    }
+
     /// Whether the state still names this page.
     #[must_use]
     pub fn has_sealed(&self, page: SealedId) -> bool {

@@ -309,3 +309,54 @@ fn files_of_pages_stay_in_proportion_to_the_state() {
         assert_eq!(checkpoints.load(chain(1)).unwrap(), Some(checkpoint(1, at, expected.clone())));
     }
 }
+
+#[test]
+fn a_database_with_a_damaged_table_says_so_and_goes_on_saving() {
+    let directory = tempfile::tempdir().unwrap();
+    filled(directory.path());
+    let open = || Database::open(directory.path(), DatabaseLimits::default()).unwrap();
+    let has_headers = |path: &PathBuf| {
+        path.extension().is_some_and(|it| it == "sst")
+            && fs::read(path).unwrap().windows(7).any(|it| it == b"headers")
+    };
+    flip(&files(directory.path()).into_iter().find(has_headers).unwrap(), 80);
+    assert!(is_corrupt(&open().check_block(chain(1), height(1)).unwrap_err()));
+    let database = open();
+    assert!(database.damage().unwrap().starts_with("headers of chain 1 at 1 is corrupt"));
+    // With compactions, RocksDB stops writes at 36 new tables.
+    for at in BLOCKS + 1..BLOCKS + 40 {
+        database.blocks().put_blocks(&[block(1, 1, 300), block(1, at, 300)]).unwrap();
+        database.checkpoints().save(chain(1), &checkpoint(1, at, vec![]), false).unwrap();
+    }
+}
+
+#[test]
+fn a_check_of_pages_tells_damage_from_a_later_save() {
+    let directory = tempfile::tempdir().unwrap();
+    filled(directory.path());
+    let database = Database::open(directory.path(), DatabaseLimits::default()).unwrap();
+    let mut store = database.checkpoints();
+    let mut rest = store.places(chain(1)).unwrap();
+    flip(&page_files(directory.path())[0], 5);
+    assert_eq!(store.check(chain(1), &mut rest, 4_000).unwrap(), 6_000);
+    assert!(is_corrupt(&store.check(chain(1), &mut rest, 1 << 20).unwrap_err()));
+    store.save(chain(1), &checkpoint(1, BLOCKS, vec![page(1, 0, b"x")]), true).unwrap();
+    store.check(chain(1), &mut rest, 1).unwrap();
+    assert!(rest.is_empty());
+}
+
+#[test]
+fn moved_blocks_overwrite_no_others_and_their_absent_disk_is_no_damage() {
+    let [old, new, cheap] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let later = SystemTime::now() + Duration::from_secs(3_600);
+    let [_, database] = [&old, &new].map(|directory| {
+        filled(directory.path());
+        let database = Database::open(directory.path(), DatabaseLimits::default()).unwrap();
+        database.move_old_bodies(cheap.path(), later, &mut || true).unwrap();
+        database
+    });
+    assert_eq!(files(cheap.path()).len(), 2);
+    assert!(database.check_block(chain(1), height(5)).unwrap().is_some());
+    drop(cheap);
+    assert!(matches!(database.check_block(chain(1), height(5)), Err(StorageFault::Unavailable(_))));
+}

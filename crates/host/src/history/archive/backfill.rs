@@ -123,14 +123,17 @@ impl<S: BlockSource> Backfill<S> {
     /// Runs until it is dropped.
     ///
     /// # Errors
-    /// The first [`StorageFault`].
+    /// The first [`StorageFault`] other than damage.
     pub async fn run(mut self) -> Result<(), StorageFault> {
         loop {
-            self.take_requests().await?;
+            is_damaged(self.take_requests().await)?;
             if let Some(heights) = self.unsearched.take_if(|_| self.gaps.len() < GAPS_MAX) {
                 self.search(heights).await?;
             } else if let Some(gap) = self.gaps.pop() {
-                self.fill(gap).await?;
+                if is_damaged(self.fill(gap).await)? {
+                    self.gaps.push_last(gap);
+                    self.failures += 1;
+                }
             } else {
                 self.context.missing.tell_complete();
                 self.context.missing.wait().await;
@@ -344,6 +347,13 @@ enum GapTop {
     Unknown,
     /// The gap, and the hash of its highest header.
     Known(Gap, Hash),
+}
+
+/// A damaged header is no reason to end: the node's status names it, and its votes are still needed.
+fn is_damaged(result: Result<(), StorageFault>) -> Result<bool, StorageFault> {
+    let Err(fault @ StorageFault::Corrupt { .. }) = &result else { return result.map(|()| false) };
+    tracing::error!("blocks cannot be fetched: {fault}");
+    Ok(true)
 }
 
 /// A store of old blocks that fails is no reason to end. The gap stays, and is tried again.

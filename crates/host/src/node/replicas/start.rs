@@ -35,6 +35,7 @@ use crate::server::refusals::Refusals;
 use crate::signatures::SignaturePool;
 use crate::storage::Storage;
 use crate::storage::log::LogJob;
+use crate::storage::scrub::{Part, Scrub};
 use crate::storage::sealed::{ChainPages, SealedJobs};
 
 /// Most completions that wait for a chain besides those of its log writes: one checkpoint, three
@@ -45,6 +46,7 @@ const OTHER_COMPLETIONS_MAX: usize = 128;
 pub struct ReplicaStarter {
     pub checked: Arc<Checked>,
     pub storage: Arc<Storage>,
+    pub scrub: Arc<Scrub>,
     pub follower: TopologyFollower,
     pub chains: HostedChains,
     pub round: Arc<Round>,
@@ -109,6 +111,9 @@ impl ReplicaStarter {
         let mut prepared = Vec::new();
         for ((wired, restored), hosted) in wired.into_iter().zip(restored).zip(hosted) {
             let is_configured = self.checked.keys.configured(hosted.place).is_some();
+            if let Some(error) = restored.as_ref().err().filter(|it| !is_configured && it.is_damage()) {
+                self.storage.database.note_damage(&error.to_string());
+            }
             match restored {
                 Ok(Some(restored)) => prepared.push(wired.with(restored)),
                 Err(error) if is_configured || !matches!(error, StartError::Replica { .. }) => {
@@ -290,6 +295,7 @@ impl ReplicaStarter {
         vec![
             self.supervisor.task(&format!("backfill-{}", handle.chain), backfill.run()),
             self.supervisor.task("epoch", epoch.run()),
+            self.supervisor.task("scrub", Arc::clone(&self.scrub).run(handle.clone(), Part::all())),
         ]
     }
 }
