@@ -148,6 +148,9 @@ impl FrontEndHandler {
                 }));
             }
             RouterRequest::Message(request) => return Ok(DecodedRequest::Message(request)),
+            RouterRequest::Salvage(_) => {
+                return Err(RouterError::Refused("a router has no blocks".to_owned()));
+            }
             RouterRequest::Hello => WholeRequest::Hello,
             RouterRequest::Forward(batch) => WholeRequest::Forward(batch.0),
             RouterRequest::Query { chain, query } => {
@@ -412,6 +415,7 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         | RouterRequest::KnownRules
         | RouterRequest::Engines
         | RouterRequest::ValidatorKey { .. }
+        | RouterRequest::Salvage(_)
         | RouterRequest::SentBatch { .. } => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
         RouterRequest::Message(_) => RequestKind::Message,

@@ -3,6 +3,7 @@
 
 mod epochs;
 mod follow;
+mod salvage;
 
 use std::fs;
 use std::net::UdpSocket;
@@ -130,6 +131,7 @@ fn a_lost_cluster_comes_back_with_all_that_it_had_acknowledged_before_its_backup
     assert_ne!(vault.create(&cluster), id);
     cluster.says(&vault.line("verify", "backup"), 0, &[]);
     cluster.says(&vault.line("create", "later"), 1, &["does not continue the backup"]);
+    salvage::keeps_what_one_replica_has(&cluster, &vault);
 }
 
 #[test]

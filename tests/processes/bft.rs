@@ -87,6 +87,7 @@ fn a_shop_is_paid_once_through_a_kill_a_drain_a_lost_disk_growth_and_a_restore()
 
     fs::copy(cluster.path().join("topology.toml"), vault.path("auditor/topology.toml")).unwrap();
     let backup = vault.create(&cluster);
+    cluster.says(&vault.line("salvage", "salvaged"), 0, &["chain 3 ", "its books balance"]);
     pay(1_000);
     drop(api);
     cluster.stop();

@@ -139,6 +139,8 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     let merchant = Holder::issue(&cluster, "merchant m1");
     let topology = [cluster.path(), &merchant.folder].map(|it| it.join("topology.toml"));
     std::fs::copy(&topology[0], &topology[1]).expect("copied");
+    let vault = Vault::new(&cluster);
+    std::fs::copy(&topology[0], vault.path("auditor/topology.toml")).expect("copied");
 
     cluster.stop();
     let observer = LoneObserver::start(&cluster);
@@ -179,6 +181,10 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     wait_until("it says why it waits", LIMIT, || {
         text(&cluster.run_raw(&["status"]).stdout).contains("chain 1 has not caught up at block")
     });
+    let salvaged = cluster.json(&vault.line("salvage", "backup").split(' ').collect::<Vec<_>>());
+    assert!(salvaged["chains"][0]["height"].as_u64() > Some(0), "{salvaged}");
+    let missing = salvaged["missing"].to_string();
+    assert!(missing.contains("replicas had data") && !missing.contains("gap"), "{missing}");
     drop(observer);
     cluster.start(&[]);
     wait_for_same(&cluster, "accounts show c1");

@@ -1,5 +1,7 @@
 //! `backup`: copies a running cluster, verifies the copy, makes checkpoints in it, and restores nodes.
 
+mod salvage;
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::ErrorKind;
@@ -48,6 +50,17 @@ pub enum BackupCommand {
         place: Place,
         #[command(flatten)]
         following: Following,
+    },
+    /// Create or complete a backup from the nodes and observers that still run. It needs no quorum.
+    ///
+    /// For a chain that has lost most of its disks. Stop routers and relays, run this once, and then restore.
+    /// Other chains are cut back to where all fit together. The cluster is only read.
+    /// --cluster is an auditor's directory, or else the certificates of this machine's nodes are used.
+    Salvage {
+        #[command(flatten)]
+        place: Place,
+        #[command(flatten)]
+        sources: salvage::Sources,
     },
     /// End the warning and the alert about a backup that you gave up. --cluster is its auditor's directory.
     ///
@@ -128,6 +141,7 @@ pub async fn run(layout: Layout, command: BackupCommand, format: Format) -> Resu
 
 fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Result<()> {
     let genesis = || load_genesis(&layout.genesis()).context("see --cluster");
+    let next_step;
     let (Report { manifest, chains, warnings }, done) = match command {
         BackupCommand::NewKey { file } => {
             write_seed(file, &rand::random())?;
@@ -140,6 +154,11 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
         BackupCommand::Create { place, .. } => {
             let manifest = create(layout, &open(place)?)?;
             (Report { manifest, chains: BTreeMap::new(), warnings: Vec::new() }, "is complete")
+        }
+        BackupCommand::Salvage { place, sources } => {
+            let report = salvage::run(layout, place, sources)?;
+            next_step = salvage::next_step(place, &report.manifest.id());
+            (report, next_step.as_str())
         }
         BackupCommand::Forget => return forget(layout),
         BackupCommand::Verify { place, from_checkpoints } => {
@@ -244,7 +263,12 @@ fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {
     let config = auditor(layout)?;
     let nodes = newest_topology(layout, &config)?;
-    Ok(backup::take(backup, &config.genesis, &nodes, &config.credentials)?)
+    backup::take(backup, &config.genesis, &nodes, &config.credentials).map_err(|error| match error {
+        BackupError::Unavailable { .. } => {
+            anyhow!("{error}. If the chain has lost most of its disks, use `backup salvage`")
+        }
+        _ => error.into(),
+    })
 }
 
 fn forget(layout: &Layout) -> Result<()> {
@@ -306,7 +330,11 @@ fn print_tips(
         chains.push(entry);
         rows.push(vec![chain.to_string(), height.to_string(), time]);
     }
-    print(format, &rows, &json!({ "id": manifest.id(), "chains": chains }))
+    let mut document = json!({ "id": manifest.id(), "chains": chains });
+    if !manifest.missing.is_empty() {
+        document["missing"] = json!(manifest.missing);
+    }
+    print(format, &rows, &document)
 }
 
 fn describe(chain: ChainId, Replayed { began, ended, executed, .. }: &Replayed) -> String {

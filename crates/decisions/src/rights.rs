@@ -51,6 +51,7 @@ impl Reader {
             | RouterRequest::Engines
             | RouterRequest::SentBatch { .. }
             | RouterRequest::KnownRules => true,
+            RouterRequest::Salvage(_) => false,
             RouterRequest::Pay { .. }
             | RouterRequest::PayWithTerms { .. }
             | RouterRequest::Operate(_)

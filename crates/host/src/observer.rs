@@ -29,7 +29,7 @@ mod fetcher;
 mod followed;
 pub(crate) mod from_backup;
 mod history;
-mod nodes;
+pub(crate) mod nodes;
 mod observed;
 mod restores;
 mod server;

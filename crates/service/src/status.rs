@@ -14,6 +14,8 @@ use crate::forecast::Forecast;
 use crate::limits::LimitUse;
 pub use crate::memory::Memory;
 
+/// Follows "chain N" in the reason of a node that is not ready. `status` looks for it, also in older nodes.
+pub const RECOVERS: &str = "recovers from a lost disk";
 /// Linux reports CPU time in hundredths of a second.
 const TICKS_PER_SECOND: f64 = 100.0;
 

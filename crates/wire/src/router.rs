@@ -12,7 +12,7 @@ use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, c
 
 use crate::canonical::Canonical;
 use crate::features::messages::{MessageReply, MessageRequest};
-use crate::node::Submitted;
+use crate::node::{NodeReply, NodeRequest, Submitted};
 use crate::outcomes;
 use crate::query::{Answer, EngineStatus, Query};
 use crate::receipts::NotFinal;
@@ -87,6 +87,8 @@ pub enum RouterRequest {
         chain: ChainId,
         validator: u16,
     },
+    /// An auditor asks an observer for its blocks, as it would ask a node. Routers refuse it.
+    Salvage(Box<NodeRequest>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +120,7 @@ pub enum RouterReply {
     Message(Box<MessageReply>),
     /// The node's key, with its signature over `key_offer_hash`.
     ValidatorKey(KeySignature),
+    Salvage(Box<NodeReply>),
 }
 
 /// What a router remembers of a batch.

@@ -58,7 +58,7 @@ pub fn chains(view: &ClusterView) -> Rows {
             chain.leader.as_deref().map(plain),
             chain.height.map(|height| height.to_string()),
             chain.height.map(|_| chain.term.to_string()),
-            format!("{ready}/{}", chain.voters().count()),
+            format!("{ready}/{}", tributary_reports::status::findings::seats(view, chain).len()),
             chain.engine.kind.to_string(),
             chain.engine.bears(),
         ]);

@@ -9,6 +9,7 @@
 //! | [`nodes`] | asks the nodes, and believes only what a quorum has signed |
 //! | [`take`](mod@take) | adds the new blocks |
 //! | [`follow`](mod@follow) | does so every second |
+//! | [`salvage`](mod@salvage) | adds the blocks of survivors, without a quorum |
 //! | [`source`] | executes or copies the blocks of one chain |
 //! | [`checkpoints`] | states from which execution can begin |
 //! | [`replay`] | brings all chains to their tips, to verify them or to restore nodes |
@@ -29,6 +30,7 @@ pub(crate) mod nodes;
 mod repack;
 mod replay;
 mod restore;
+mod salvage;
 mod source;
 mod take;
 
@@ -50,6 +52,7 @@ pub(crate) use nodes::Nodes;
 pub use repack::repack;
 pub use replay::{verify, verify_from};
 pub use restore::{restore, restore_from, restore_observer};
+pub use salvage::salvage;
 pub use take::{forget, newer_topology, take};
 
 use crate::history::packs::PacksError;
@@ -114,6 +117,10 @@ pub enum BackupError {
     DamagedCheckpoints(Vec<String>),
     #[error("{} no longer has the last manifest that was written. Is its disk mounted?", .0.display())]
     WentBack(PathBuf),
+    #[error("no node or observer gives any data: {0}")]
+    NoSurvivor(String),
+    #[error("{0}. Keep all data, and repeat the command with `--without` the wrong one")]
+    Disagreement(String),
     #[error("the process stops")]
     Stopped,
     /// A thread of [`follow`](follow()) has ended.

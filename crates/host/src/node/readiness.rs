@@ -9,7 +9,7 @@ use std::time::Instant;
 use tributary_ledger::rules_version::RULES_WITH_TIME_LEAPS;
 use tributary_service::findings::{Cure, Finding};
 use tributary_service::observe::Readiness;
-use tributary_service::status::ReplicaReport;
+use tributary_service::status::{RECOVERS, ReplicaReport};
 use tributary_types::ChainId;
 
 use crate::chain::Published;
@@ -120,7 +120,9 @@ fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
     }
     if status.recovering_lost_disk {
         let applied = status.applied;
-        return Some(format!("chain {chain} recovers from a lost disk and has {applied} entries"));
+        let hint = ". It needs a quorum of intact disks: `tributary status` tells whether there is one";
+        let hint = if status.leader.is_none() { hint } else { "" };
+        return Some(format!("chain {chain} {RECOVERS} and has {applied} entries{hint}"));
     }
     if status.leader.is_none() {
         let cause = if is_bft { ": it must hear over two thirds of the validators" } else { "" };

@@ -15,6 +15,7 @@ use std::thread::JoinHandle;
 use crossbeam_channel::{Receiver, TryRecvError};
 use tokio::runtime::Handle;
 use tributary_ledger::proof::TopologyProof;
+use tributary_service::status::RECOVERS;
 use tributary_service::data_dir;
 use tributary_service::topology::ReplicaPlace;
 use tributary_service::topology_file::CHECK_INTERVAL;
@@ -105,7 +106,7 @@ impl Replicas {
             }
             if is_unsure {
                 let reason =
-                    "recovers from a lost disk, and waits for a majority of the HF chain's nodes";
+                    format!("{RECOVERS}, and waits for a majority of the HF chain's nodes");
                 obstacles.insert(place.chain, format!("chain {} {reason}", place.chain));
             }
             if is_unsure || self.stopped.contains_key(&place.chain) {

@@ -11,10 +11,11 @@ use tributary_ledger::Genesis;
 use tributary_service::Topology;
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
 use tributary_transport::topology::TopologyPoll;
-use tributary_transport::{Endpoint, NodeLinks, PeerLink};
+use tributary_transport::{Endpoint, NodeLinks, PeerLink, RequestError};
 use tributary_types::{BlockHeight, ChainId};
-use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
+use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{Answer, AnswerValue, Query};
+use tributary_wire::router::{RouterReply, RouterRequest};
 use tributary_wire::witness::ReadPoint;
 
 use super::lock;
@@ -33,6 +34,8 @@ pub struct Nodes(Mutex<(NodeLinks, Topology)>);
 pub struct Node {
     chain: ChainId,
     link: PeerLink,
+    /// Only a salvage asks an observer.
+    is_observer: bool,
 }
 
 /// A replica's word about itself.
@@ -53,7 +56,7 @@ impl Nodes {
     pub fn of(&self, chain: ChainId) -> Vec<Node> {
         let (links, topology) = &mut *lock(&self.0);
         let nodes = topology.nodes_of(chain).into_iter();
-        nodes.map(|(_, it)| Node { chain, link: links.to(&it.name, it.address) }).collect()
+        nodes.map(|(_, it)| Node::new(chain, links.to(&it.name, it.address), false)).collect()
     }
 
     pub async fn follow(&self, mut file: TopologyFile, genesis: &Genesis) -> Infallible {
@@ -80,6 +83,15 @@ pub const fn majority(nodes: usize) -> usize {
 }
 
 impl Node {
+    pub const fn new(chain: ChainId, link: PeerLink, is_observer: bool) -> Self {
+        Self { chain, link, is_observer }
+    }
+
+    /// Whether a question has failed because the process does not have the chain.
+    pub fn is_unknown_chain(&self, reason: &str) -> bool {
+        reason == NodeError::UnknownChain(self.chain).to_string()
+    }
+
     pub async fn report(&self) -> Result<NodeReport, String> {
         let answer = self.poll(Query::Status).await?;
         let AnswerValue::Status(status) = answer.value else { return Err(WRONG_KIND.into()) };
@@ -95,7 +107,7 @@ impl Node {
     pub fn is_old(&self) -> bool {
         // Asked twice, because the connection may begin or end in between.
         let may_be_old = || !self.link.is_after_second_release();
-        may_be_old() && self.link.is_connected() && may_be_old()
+        !self.is_observer && may_be_old() && self.link.is_connected() && may_be_old()
     }
 
     /// As [`Node::query`], but it waits for no connection, and briefly for the reply.
@@ -120,9 +132,25 @@ impl Node {
     }
 
     async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, String> {
-        let reply = timeout(REPLY_WAIT, self.link.request(tributary_wire::encode(request))).await;
-        let reply = reply.map_err(|_| "no answer in time")?.map_err(|error| error.to_string())?;
-        match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
+        let request = match self.is_observer {
+            true => tributary_wire::encode(&RouterRequest::Salvage(Box::new(request.clone()))),
+            false => tributary_wire::encode(request),
+        };
+        let reply = match timeout(REPLY_WAIT, self.link.request(request)).await.map_err(|_| "no answer in time")? {
+            Err(RequestError::Refused(why)) if self.is_observer && why.starts_with("malformed message") => {
+                return Err("its program is too old, so stop it normally and upgrade it".into());
+            }
+            reply => reply.map_err(|error| error.to_string())?,
+        };
+        let reply = match self.is_observer {
+            true => match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
+                RouterReply::Salvage(reply) => *reply,
+                RouterReply::Error(error) => return Err(error.to_string()),
+                _ => return Err(WRONG_KIND.into()),
+            },
+            false => tributary_wire::decode(&reply).map_err(|error| error.to_string())?,
+        };
+        match reply {
             NodeReply::Error(error) => Err(error.to_string()),
             reply => Ok(reply),
         }

@@ -9,13 +9,14 @@ use tributary_ledger::RoutesProof;
 use tributary_service::wall_clock;
 use tributary_transport::{FairLimit, Handler, Identity, Role, Trust};
 use tributary_types::ChainId;
-use tributary_wire::node::NodeError;
+use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{RefusalCause, decode, encode, released};
 
-use super::Observed;
+use super::{Observed, lock};
 use crate::chain::OVERLOADED_RETRY_MS;
+use crate::server::blocks::blocks;
 
 const ONLY_READS: &str = "an observer only answers reads: send this to a router";
 
@@ -58,6 +59,9 @@ impl Server {
                 }
                 RouterReply::Cluster(all)
             }
+            RouterRequest::Salvage(request) => {
+                RouterReply::Salvage(Box::new(self.salvage(reader, *request).await.unwrap_or_else(NodeReply::Error)))
+            }
             RouterRequest::Clock => RouterReply::Clock(wall_clock()),
             RouterRequest::SentBatch { .. } => RouterReply::SentBatch(None),
             RouterRequest::KnownRules
@@ -74,6 +78,35 @@ impl Server {
                 return Err(RouterError::RefusedFor(RefusalCause::Denied(ONLY_READS.to_owned())));
             }
         })
+    }
+
+    /// It answers also while reads are refused: a lost quorum causes just that, and the caller verifies all blocks.
+    async fn salvage(&self, reader: Reader, request: NodeRequest) -> Result<NodeReply, NodeError> {
+        let shared = &self.observed.0;
+        let followed = |chain: ChainId| {
+            let history = lock(&shared.history).clone();
+            let history = history.ok_or_else(|| NodeError::Unavailable("it is starting".to_owned()))?;
+            let followed = history.chain(chain).ok_or(NodeError::UnknownChain(chain))?;
+            match followed.has_alarm() {
+                true => Err(NodeError::Refused(format!("chain {chain} is stopped by an alarm"))),
+                false => Ok(followed),
+            }
+        };
+        match (reader, request) {
+            (Reader::Unrestricted, NodeRequest::Blocks { chain, from, to }) => {
+                let followed = followed(chain)?;
+                blocks(&shared.queries.archive, &followed.handle, from, to).await.map(NodeReply::Blocks)
+            }
+            (
+                Reader::Unrestricted,
+                NodeRequest::Witness { chain, query: query @ (Query::Status | Query::Validators | Query::Epochs | Query::Shape), .. },
+            ) => {
+                let followed = followed(chain)?;
+                let answer = shared.queries.answer(&followed.handle, reader, 0, query).await?;
+                Ok(NodeReply::Answer(Box::new(answer)))
+            }
+            _ => Err(NodeError::Refused("only an auditor may salvage, and only blocks".to_owned())),
+        }
     }
 
     async fn read(

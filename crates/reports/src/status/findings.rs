@@ -2,6 +2,7 @@
 
 mod engines;
 mod links;
+mod lost_disks;
 mod payments;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ pub use tributary_service::findings::{Cure, Finding, Level};
 use tributary_service::limits::Limit;
 use tributary_service::status::{Disk, ProcessStatus};
 
+pub use self::lost_disks::{is_lost, seats};
 pub use self::payments::frozen_channel;
 pub(super) use self::payments::of_process_limits;
 use super::forecasts::{self, span};
@@ -34,7 +36,7 @@ pub const TOO_SLOW: &str = "no answer in time";
 
 /// Errors come first.
 pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
-    let mut findings: Vec<_> = view.chains.iter().filter_map(of_chain).collect();
+    let mut findings: Vec<_> = view.chains.iter().filter_map(|it| lost_disks::of(view, it).or_else(|| of_chain(it))).collect();
     findings.extend(view.processes.iter().filter_map(|it| of_former_member(view, it)));
     for process in view.active_processes() {
         findings.extend(of_state(view, process));
@@ -84,7 +86,7 @@ fn of_chain(view: &ChainView) -> Option<Finding> {
         let give_up = format!(
             " If it is lost and never had accounts, run `tributary chains cancel {chain} --lost`."
         );
-        let give_up = if view.is_spare { give_up.as_str() } else { "" };
+        let give_up = if view.is_spare { give_up.as_str() } else { lost_disks::IF_LOST };
         format!(
             "It needs {quorum} of {all} replicas: start or reconnect {}.{give_up}",
             silent.join(", ")

@@ -90,6 +90,12 @@ impl Trust {
     pub fn to_file(&self) -> Vec<u8> {
         self.read(encode)
     }
+
+    /// A [`RevocationFile`] without revocations or a trust list.
+    #[must_use]
+    pub fn empty_file() -> Vec<u8> {
+        Self::new().to_file()
+    }
 }
 
 fn encode(state: &State) -> Vec<u8> {

@@ -95,6 +95,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("NodeReply", "ValidatorKey", NEW_REPLY),
     ("RouterRequest", "ValidatorKey", NEW_REQUEST),
     ("RouterReply", "ValidatorKey", NEW_REPLY),
+    ("RouterRequest", "Salvage", NEW_REQUEST),
+    ("RouterReply", "Salvage", NEW_REPLY),
     ("Action", "change_topology", "only under rules 8; released programs are refused its proof"),
     ("NodeRequest", "DeliverWatched", "needs rules version 8"),
     ("NodeReply", "Proved", NEW_REPLY),

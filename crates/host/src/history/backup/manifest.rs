@@ -41,6 +41,9 @@ pub struct Manifest {
     pub(super) generation: u64,
     #[serde(default)]
     pub(super) files: BTreeMap<ChainId, ChainFiles>,
+    /// After a salvage: what each chain may lack, in words. It is not part of the id.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
 }
 
 /// The last block of a chain in a backup.

@@ -190,6 +190,7 @@ mod tests {
             let (tips, shape, topology, revocations, generation, files) = Default::default();
             let manifest = Manifest {
                 cluster: Hash::ZERO,
+                missing: Vec::new(),
                 tips,
                 shape,
                 topology,

@@ -63,7 +63,7 @@ pub(super) fn replay(
     let (signatures, stop) = (&SignaturePool::new(0, 0).map_err(system)?, &Stop::default());
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
     let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), targets.is_none());
-    let mut warnings = Vec::new();
+    let mut warnings = manifest.missing.clone();
     for chain in all_chains(genesis) {
         let source = ChainSource { backup, manifest: &manifest, genesis, chain, signatures, stop };
         let targets = targets.as_deref_mut().unwrap_or_default();
@@ -210,8 +210,8 @@ mod tests {
     fn warnings(topology: Option<TopologyProof>) -> Result<Vec<String>, BackupError> {
         let (folder, cluster) = (tempfile::tempdir().unwrap(), genesis().hash());
         let backup = open(folder.path(), &"1".repeat(64))?;
-        let (tips, shape, revocations, generation, files) = Default::default();
-        let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files };
+        let (tips, shape, revocations, generation, files, missing) = Default::default();
+        let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
         let _lock = backup.lock()?;
         backup.put_manifest(&manifest)?;
         verify_from(&backup, &genesis(), Start::Genesis).map(|report| report.warnings)

@@ -28,23 +28,34 @@ use super::replay::{cancelled, is_active};
 use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, system, with_added};
 use crate::history::archive::verify::ChainRules;
 
-struct Run<'a, 'n> {
+/// Where a run gets its blocks.
+pub(super) trait Blocks {
+    /// At least one checked block, descending from the one with this height and hash.
+    async fn blocks(&mut self, rules: &ChainRules, from: (BlockHeight, Hash), to: BlockHeight) -> Result<Vec<ArchivedBlock>, BackupError>;
+}
+
+impl Blocks for Nodes<'_> {
+    async fn blocks(&mut self, rules: &ChainRules, from: (BlockHeight, Hash), to: BlockHeight) -> Result<Vec<ArchivedBlock>, BackupError> {
+        Nodes::blocks(self, rules, from, to).await
+    }
+}
+
+pub(super) struct Run<'a> {
     backup: &'a Backup,
-    nodes: &'a mut Nodes<'n>,
     /// Of the manifest that this run will write.
-    generation: u64,
-    files: BTreeMap<ChainId, ChainFiles>,
+    pub generation: u64,
+    pub files: BTreeMap<ChainId, ChainFiles>,
     written: &'a RefCell<Vec<String>>,
     /// With the added chains.
-    genesis: Genesis,
-    rules: BTreeMap<ChainId, ChainRules>,
-    epochs: Epochs,
+    pub genesis: Genesis,
+    pub rules: BTreeMap<ChainId, ChainRules>,
+    pub epochs: Epochs,
     /// How far the files reach.
-    tips: BTreeMap<ChainId, Tip>,
+    pub tips: BTreeMap<ChainId, Tip>,
     /// Each is above its chain's tip.
     goals: BTreeMap<ChainId, Tip>,
     /// The cancelled chains, whose last blocks nobody may have.
-    gone: Vec<ChainId>,
+    pub gone: Vec<ChainId>,
 }
 
 /// Creates or extends a backup. `credentials` are an auditor's. Call it outside of a runtime.
@@ -123,53 +134,38 @@ pub(super) async fn extend(
     swept: &Swept,
     trust: &Trust,
 ) -> Result<Manifest, BackupError> {
-    let (tips, files) = before.clone().map(|it| (it.tips, it.files)).unwrap_or_default();
-    let generation = before.as_ref().map_or(1, |it| it.generation.saturating_add(1));
-    let (genesis, cluster, (rules, epochs, goals, gone)) =
-        (genesis.clone(), genesis.hash(), Default::default());
-    let written = &RefCell::default();
-    let mut run = Run {
-        backup,
-        nodes,
-        generation,
-        files,
-        written,
-        genesis,
-        rules,
-        epochs,
-        tips,
-        goals,
-        gone,
-    };
+    let (cluster, written) = (genesis.hash(), &RefCell::default());
+    let mut run = Run::new(backup, genesis, before.as_ref(), written);
     let known = before.as_ref().and_then(|it| it.topology.clone());
-    let newer = run.nodes.topology_after(known.as_ref()).await;
-    let shape = run.set_goals().await?;
+    let newer = nodes.topology_after(known.as_ref()).await;
+    let shape = run.set_goals(nodes).await?;
     // With new blocks and an old topology, a restore would give chains to their former nodes. The HF
     // chain has just answered, so a second question can succeed.
     let newer = match newer {
         Ok(newer) => newer,
-        Err(_) => run.nodes.topology_after(known.as_ref()).await?,
+        Err(_) => nodes.topology_after(known.as_ref()).await?,
     };
     if let Some(same) = before
         .filter(|it| run.goals.is_empty() && newer.is_none() && it.revocations == trust.to_file())
     {
         return Ok(same);
     }
-    if let Err(error) = run.write_files().await {
-        // No sweep deletes them while all runs fail, and each further run would add as many.
-        if let Err(kept) = written.take().iter().try_for_each(|name| backup.store.delete(name)) {
-            tracing::debug!("the files of a failed run stay until a later sweep: {kept}");
-        }
-        return Err(error);
-    }
-    let Run { tips, mut files, .. } = run;
+    run.write_files(nodes).await.inspect_err(|_| delete_written(backup, written))?;
+    let Run { tips, mut files, generation, .. } = run;
     for (chain, files) in &mut files {
         files.swept_through = files.swept_through.max(swept.get(chain).copied().unwrap_or(0));
     }
-    let (revocations, topology) = (trust.to_file(), newer.or(known));
-    let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files };
+    let (revocations, topology, missing) = (trust.to_file(), newer.or(known), Vec::new());
+    let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
     backup.put_manifest(&manifest)?;
     Ok(manifest)
+}
+
+/// After a failed run. No sweep deletes its files while all runs fail, and each further run would add as many.
+pub(super) fn delete_written(backup: &Backup, written: &RefCell<Vec<String>>) {
+    if let Err(kept) = written.take().iter().try_for_each(|name| backup.store.delete(name)) {
+        tracing::debug!("the files of a failed run stay until a later sweep: {kept}");
+    }
 }
 
 /// Whether no chain has a block after the manifest's. It asks each chain once, and not the store.
@@ -188,10 +184,17 @@ pub(super) async fn has_all_blocks(
     Ok(true)
 }
 
-impl<'a> Run<'a, '_> {
-    async fn write_files(&mut self) -> Result<(), BackupError> {
+impl<'a> Run<'a> {
+    pub fn new(backup: &'a Backup, genesis: &Genesis, before: Option<&Manifest>, written: &'a RefCell<Vec<String>>) -> Self {
+        let (tips, files) = before.map(|it| (it.tips.clone(), it.files.clone())).unwrap_or_default();
+        let generation = before.map_or(1, |it| it.generation.saturating_add(1));
+        let (genesis, (rules, epochs, goals, gone)) = (genesis.clone(), Default::default());
+        Self { backup, generation, files, written, genesis, rules, epochs, tips, goals, gone }
+    }
+
+    pub async fn write_files(&mut self, source: &mut impl Blocks) -> Result<(), BackupError> {
         while let Some((_, goal)) = self.goals.pop_first() {
-            self.copy(goal).await?;
+            self.copy(source, goal).await?;
         }
         let writers: Vec<_> = self.files.keys().map(|chain| self.writer(*chain)).collect();
         let mut chains = writers.iter().zip(self.files.values_mut());
@@ -204,16 +207,16 @@ impl<'a> Run<'a, '_> {
     }
 
     /// Returns the proof of the added chains.
-    async fn set_goals(&mut self) -> Result<Option<ShapeProof>, BackupError> {
+    async fn set_goals(&mut self, nodes: &mut Nodes<'_>) -> Result<Option<ShapeProof>, BackupError> {
         let (first, hf_chain) = (self.genesis.clone(), self.genesis.hf_chain());
-        let shape = self.nodes.shape(&first).await?;
-        let view = self.nodes.epochs(hf_chain, |epochs| epochs.awaited.is_none()).await?;
+        let shape = nodes.shape(&first).await?;
+        let view = nodes.epochs(hf_chain, |epochs| epochs.awaited.is_none()).await?;
         self.epochs = view.map(|view| view.epochs).unwrap_or_default();
         self.genesis = with_added(&first, shape.as_ref())?;
         let genesis = &self.genesis;
         // Release 0.3 can restore a backup under older rules, and demands their blocks.
         let gone = cancelled(&genesis.added);
-        if !gone.is_empty() && self.nodes.rules_version(hf_chain).await? >= RULES_WITH_RECOVERY {
+        if !gone.is_empty() && nodes.rules_version(hf_chain).await? >= RULES_WITH_RECOVERY {
             self.gone = gone;
         }
         // A chain that is not active may not run. What others have of it is found by their deliveries.
@@ -221,23 +224,23 @@ impl<'a> Run<'a, '_> {
             all_chains(genesis).filter(|it| is_active(&genesis.added, *it)).collect();
         let mut found = Vec::new();
         for chain in active.iter().copied() {
-            let height = self.nodes.head(genesis, chain).await?.height;
+            let height = nodes.head(genesis, chain).await?.height;
             if height < self.height_of(chain) {
                 return Err(BackupError::OtherHistory(chain));
             }
             if height > BlockHeight::new(0) {
-                found.push(self.nodes.tip(chain, height).await?);
+                found.push(nodes.tip(chain, height).await?);
             }
         }
         // Asked after all tips, so these are the signers of all that the tips depend on.
         for chain in all_chains(genesis) {
             let rules = match active.contains(&chain) {
-                true => self.nodes.head(genesis, chain).await?.rules,
+                true => nodes.head(genesis, chain).await?.rules,
                 false => rules(genesis, chain, &[]).map_err(invalid(chain))?,
             };
             self.rules.insert(chain, rules);
         }
-        if with_added(&first, self.nodes.shape(&first).await?.as_ref())?.added != genesis.added {
+        if with_added(&first, nodes.shape(&first).await?.as_ref())?.added != genesis.added {
             let reason = "a chain was added meanwhile: the next run includes it".to_owned();
             return Err(BackupError::Unavailable { chain: hf_chain, reason });
         }
@@ -253,11 +256,11 @@ impl<'a> Run<'a, '_> {
         Ok(shape)
     }
 
-    fn height_of(&self, chain: ChainId) -> BlockHeight {
+    pub fn height_of(&self, chain: ChainId) -> BlockHeight {
         self.tips.get(&chain).map(|tip| tip.header.height).unwrap_or_default()
     }
 
-    fn raise_goal(&mut self, header: Header, certificate: Certificate) -> Result<(), String> {
+    pub fn raise_goal(&mut self, header: Header, certificate: Certificate) -> Result<(), String> {
         let chain = header.chain;
         let goal = self.goals.get(&chain).map(|goal| goal.header.height);
         if header.height > goal.unwrap_or(self.height_of(chain)) {
@@ -271,7 +274,7 @@ impl<'a> Run<'a, '_> {
     }
 
     /// Copies from the goal down to the tip. Each header proves the block below it.
-    async fn copy(&mut self, goal: Tip) -> Result<(), BackupError> {
+    async fn copy(&mut self, source: &mut impl Blocks, goal: Tip) -> Result<(), BackupError> {
         let chain = goal.header.chain;
         let (rules, lowest) = (self.rules[&chain].clone(), self.height_of(chain).next());
         let base = match self.tips.insert(chain, goal.clone()) {
@@ -281,7 +284,7 @@ impl<'a> Run<'a, '_> {
         let mut next: (BlockHeight, Hash) = (goal.header.height, rules.hash(&goal.header));
         let (mut file, mut bytes, mut added) = (Vec::new(), 0, Vec::new());
         while next.0 >= lowest {
-            for block in self.nodes.blocks(&rules, next, lowest).await? {
+            for block in source.blocks(&rules, next, lowest).await? {
                 self.follow_deliveries(&block)?;
                 next = (BlockHeight::new(block.header.height.get() - 1), block.header.parent);
                 bytes += bytes_of(&block);

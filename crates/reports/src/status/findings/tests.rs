@@ -384,3 +384,25 @@ fn a_ready_process_reports_a_limited_number_of_findings_under_its_own_name() {
     assert_eq!(found.len(), OWN_FINDINGS_MAX);
     assert_eq!(found[..2], ["error: b is stuck.", "warning: b is slow."]);
 }
+
+#[test]
+fn only_a_chain_that_has_lost_too_many_disks_is_told_to_restore() {
+    let names = ["a", "b", "c", "d"];
+    for (all, empty, silent, expected) in [
+        (3, 2, 0, "lost 2 of its 3 disks (a, b), so waiting cannot help"),
+        (4, 2, 0, "lost 2 of its 4 disks (a, b), so waiting cannot help"),
+        (3, 1, 1, "It needs 2 intact ones: start or reconnect b."),
+        (3, 1, 0, "Its replicas give their reasons below."),
+    ] {
+        let mut view = view_of(&names[..all], (all == 4).then_some(0), RouterAnswers::default(), |_, _| {});
+        view.chains[0].commits = false;
+        for process in &mut view.processes[..empty] {
+            process.reasons = vec!["chain 1 recovers from a lost disk and has 0 entries".to_owned()];
+        }
+        for (at, replica) in view.chains[0].replicas[..empty + silent].iter_mut().enumerate() {
+            replica.report = (at < empty).then(ReplicaReport::default);
+        }
+        assert!(texts(&view)[0].contains(expected), "{:?}", texts(&view));
+        assert_eq!(is_lost(&view, &view.chains[0]), empty == 2);
+    }
+}

@@ -1,0 +1,135 @@
+//! Makes or completes a backup from the nodes and observers that still answer, without a quorum.
+//!
+//! It only reads the cluster, and only appends certified blocks. So it is safe to repeat, and harmless if the quorum
+//! returns. It tells no node of the backup, because a survivor must remove no block now.
+
+mod cut;
+mod search;
+mod survivors;
+
+use std::cell::RefCell;
+
+use tributary_chain::Certificate;
+use tributary_ledger::{Genesis, Ledger};
+use tributary_service::Topology;
+use tributary_transport::{Credentials, Trust};
+
+use self::survivors::Survivors;
+use super::replay::{cancelled, is_active, replay, state_at_tip};
+use super::source::ChainSource;
+use super::take::{Run, delete_written};
+use super::{Backup, BackupError, Manifest, Report, Start, Tip, all_chains, system, with_added};
+use crate::node::stop::Stop;
+use crate::signatures::SignaturePool;
+
+/// The cut depends on the added chains, and only the state at the cut proves them. A wrong guess costs an attempt.
+const ATTEMPTS: usize = 3;
+
+/// `credentials` are an auditor's, or those of nodes that together host all chains. The processes in `without` are
+/// not asked. The report's warnings say what may be missing. Call it outside of a runtime.
+///
+/// # Errors
+/// [`BackupError`]. The backup is then as it was.
+pub fn salvage(
+    backup: &Backup,
+    genesis: &Genesis,
+    topology: &Topology,
+    credentials: &[Credentials],
+    without: &[String],
+) -> Result<Report, BackupError> {
+    let _lock = backup.lock()?;
+    let (before, written) = (backup.manifest_of(genesis)?, &RefCell::default());
+    let runtime = tributary_service::runtime::builder().build().map_err(system)?;
+    let drafted = runtime.block_on(async {
+        let mut survivors = Survivors::connect(genesis, topology, credentials, without)?;
+        let drafted = draft(backup, genesis, before.as_ref(), written, &mut survivors).await;
+        let warnings = std::mem::take(&mut survivors.warnings);
+        survivors.close().await;
+        drafted.map(|manifest| (manifest, warnings))
+    });
+    let checked = drafted.and_then(|(manifest, warnings)| {
+        tracing::info!("signatures, channels and books are checked");
+        let (mut report, _) = replay(backup, manifest, genesis, Start::Checkpoint, Some(&mut []))?;
+        report.warnings.extend(warnings.into_values());
+        Ok(report)
+    });
+    let report = checked.inspect_err(|_| delete_written(backup, written))?;
+    backup.put_manifest(&report.manifest)?;
+    Ok(report)
+}
+
+/// Writes all but the manifest.
+async fn draft(
+    backup: &Backup,
+    first: &Genesis,
+    before: Option<&Manifest>,
+    written: &RefCell<Vec<String>>,
+    survivors: &mut Survivors<'_>,
+) -> Result<Manifest, BackupError> {
+    let mut guess = with_added(first, before.and_then(|it| it.shape.as_ref()))?;
+    let hf_chain = first.hf_chain();
+    let floor = before.and_then(|it| it.tips.get(&hf_chain)).map(|it| it.header.height);
+    survivors.survey([hf_chain]).await;
+    if let Some(added) = survivors.added(hf_chain, floor.unwrap_or_default()).await {
+        guess.added = added;
+    }
+    let (signatures, stop) = (&SignaturePool::new(0, 0).map_err(system)?, &Stop::default());
+    for _ in 0..ATTEMPTS {
+        let genesis = &guess;
+        survivors.survey(all_chains(genesis)).await;
+        let mut run = Run::new(backup, genesis, before, written);
+        (run.epochs, run.gone) = (survivors.epochs()?, cancelled(&genesis.added));
+        for chain in all_chains(genesis) {
+            if run.tips.get(&chain).is_some_and(|it| run.epochs.check(&it.header).is_err()) {
+                return Err(BackupError::OtherHistory(chain));
+            }
+            run.rules.insert(chain, survivors.rules(genesis, chain)?);
+        }
+        let missing = search::copy(&mut run, survivors).await?;
+        let in_epoch = check_epoch(&run);
+        let Run { tips, generation, files, .. } = run;
+        let (cluster, (shape, topology, revocations)) = (first.hash(), Default::default());
+        let mut manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
+        let source = ChainSource { backup, manifest: &manifest, genesis, chain: hf_chain, signatures, stop };
+        let ledger = state_at_tip(&source)?;
+        let added = ledger.shape().map(|it| it.added).unwrap_or_default();
+        if added == guess.added {
+            add_proofs(&mut manifest, &ledger);
+            manifest.revocations = revocations_at(&ledger, survivors.trust(), before);
+            return in_epoch.map(|()| manifest);
+        }
+        delete_written(backup, written);
+        guess.added = added;
+    }
+    Err(BackupError::Disagreement("the survivors differ on which chains were added".to_owned()))
+}
+
+/// All chains must begin the next epoch from the same one.
+fn check_epoch(run: &Run<'_>) -> Result<(), BackupError> {
+    let Some(id) = run.epochs.present() else { return Ok(()) };
+    for chain in all_chains(&run.genesis).filter(|it| is_active(&run.genesis.added, *it)) {
+        if run.epochs.awaited.is_some() || run.tips.get(&chain).is_none_or(|it| !id.is_in(&it.header)) {
+            let reason = "none of its blocks since the last restore can be kept: restore that backup again";
+            return Err(BackupError::Unavailable { chain, reason: reason.to_owned() });
+        }
+    }
+    Ok(())
+}
+
+/// From the HF chain's state at its tip, so that no proof is newer than the cut.
+fn add_proofs(manifest: &mut Manifest, ledger: &Ledger) {
+    let Some(Tip { header, certificate }) = manifest.tips.get(&ledger.header().chain).cloned() else { return };
+    manifest.topology = ledger.prove_topology().map(|it| it.certified(header.clone(), Vec::new(), certificate.clone()));
+    let mut successions = ledger.validators().successions.clone();
+    let signers = successions.iter().rposition(|it| it.next.hash() == header.validator_set);
+    successions.truncate(signers.map_or(0, |at| at + 1));
+    let certificate = Certificate { successions, ..certificate };
+    manifest.shape = ledger.prove_shape().map(|it| it.certified(header, Vec::new(), certificate));
+}
+
+/// A trust list that the cut loses must not return.
+fn revocations_at(ledger: &Ledger, trust: Option<&Trust>, before: Option<&Manifest>) -> Vec<u8> {
+    let serial = ledger.trust_version().map(|it| it.serial);
+    let kept = trust.filter(|trust| trust.version().map(|it| it.serial) <= serial).map(Trust::to_file);
+    kept.or_else(|| before.map(|it| it.revocations.clone())).unwrap_or_else(Trust::empty_file)
+}
