@@ -187,7 +187,7 @@ async fn execute(cluster: Option<PathBuf>, format: Format, given: UserCommand) -
     match given {
         UserCommand::Cluster(it) => cluster::run(it, cluster, format, required_dir).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
-        UserCommand::Machines(it) => machines::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Machines(it) => machines::run(&root(), it, format).await?,
         UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,

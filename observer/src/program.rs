@@ -10,10 +10,11 @@ use tributary_client::load_genesis;
 use tributary_host::observer::{Running, Setup};
 use tributary_objects::ObjectStore;
 use tributary_service::args::exit;
+use tributary_transport::topology::ask_once;
 use tributary_service::observe::Observer as Probes;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::{
-    ServiceArgs, Supervisor, Topology, data_dir, runtime, settings, telemetry, with_causes,
+    ServiceArgs, Supervisor, Topology, data_dir, own_address, runtime, settings, telemetry, with_causes,
 };
 use tributary_transport::{Credentials, Role, UnixSockets};
 
@@ -37,6 +38,11 @@ fn run(arguments: &ServiceArgs) -> Result<()> {
     let credentials = Credentials::load(&tls.ca, &tls.certificate, &tls.key)?;
     let identity = credentials.identity();
     ensure!(identity.name == config.name, "the certificate is of {identity}, not {}", config.name);
+    if let (Some(file), None, false) = (&config.topology, config.listen.or(config.http), arguments.check) {
+        own_address::find(file, &config.name, &config.genesis, |genesis, others, known| {
+            ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
+        })?;
+    }
     let (setup, http) = match identity.role {
         Role::Auditor => read_files(&config, credentials)?,
         Role::Institution(_) if config.alerts.is_some() => {
@@ -96,6 +102,10 @@ async fn serve(
     telemetry::describe_metrics(metric::HELP);
     let probes = Probes::bind(http).await?.named("observer", &config.name);
     let (supervisor, mut failures) = Supervisor::new();
+    if config.listen.or(config.http).is_none() {
+        let file = setup.topology_file.clone();
+        supervisor.task("address", own_address::watch(file, config.name.clone(), http.ip()));
+    }
     let running = Running::start(setup, &supervisor)?;
     let (observed, endpoint) = (running.observed(), running.endpoint().clone());
     let trust = endpoint.trust().clone();

@@ -4,9 +4,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use tributary_service::args::exit;
+use tributary_transport::topology::ask_once;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
-use tributary_service::{ServiceArgs, Supervisor, runtime, settings, telemetry};
+use tributary_service::{ServiceArgs, Supervisor, own_address, runtime, settings, telemetry};
 
 use crate::{LoadedConfig, Relay, RelayConfig, health};
 
@@ -20,6 +21,12 @@ fn run(arguments: &ServiceArgs) -> Result<(), Box<dyn std::error::Error>> {
     tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;
     let config: RelayConfig = settings::load(arguments)?;
+    if !arguments.check {
+        let tls = &config.tls;
+        own_address::find(&config.topology, &config.name, &config.genesis, |genesis, others, known| {
+            ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
+        })?;
+    }
     let loaded = LoadedConfig::load(config)?;
     if arguments.check {
         return Ok(());
@@ -35,6 +42,8 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let observer = Observer::bind(loaded.entry.http).await?.named("relay", &loaded.config.name);
     let (supervisor, mut failures) = Supervisor::new();
     let relay = Relay::start(loaded, &supervisor)?;
+    let (file, own) = (loaded.config.topology.clone(), &loaded.entry);
+    supervisor.task("address", own_address::watch(file, own.name.clone(), own.http.ip()));
     let channels = relay.channels().clone();
     let readiness = Arc::new(move || health::missing(&channels.borrow()));
     let revocations = relay.revocations().clone();

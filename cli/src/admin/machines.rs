@@ -3,6 +3,7 @@
 //! The ledger has the topology ([`listing`]). A command makes a [`plan`] from it, and carries that out
 //! one validator at a time ([`moves`]). It keeps no state of its own, so it can be killed and repeated.
 
+pub mod addresses;
 mod batch_keys;
 pub mod listing;
 pub mod machine;
@@ -12,17 +13,15 @@ mod retire;
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::Result;
 use clap::Subcommand;
-use tributary_client::{Client, ListedAddress, ListedProcess};
-use tributary_service::{Address, Topology};
 
+use self::addresses::SetAddress;
 use self::listing::Listing;
-use self::machine::{check_known, list, machine_of, machine_of_name};
+use self::machine::{check_known, list, machine_of};
 use self::plan::{DryRun, Placement};
 use self::retire::RemoveOptions;
-use crate::admin::deploy::files::Host;
-use crate::cluster::layout::Layout;
+use crate::connect::connect;
 use crate::exit::tell;
 use crate::output::Format;
 
@@ -57,28 +56,27 @@ pub enum MachinesCommand {
         options: RemoveOptions,
     },
     /// Give a machine's processes another host name or IP address. Their ports stay.
-    SetAddress {
-        /// The machine's name.
-        machine: String,
-        /// Its new host name or IPv4 address.
-        #[arg(value_parser = Host::parse)]
-        address: Host,
-        #[command(flatten)]
-        dry_run: DryRun,
-    },
+    SetAddress(SetAddress),
     /// Put into the ledger what only this machine's topology.toml has, and drop validators that have left.
     ///
-    /// The other commands do this too.
+    /// The other commands do this too. Only this one also publishes the addresses of `set-address --offline`.
     Publish(DryRun),
 }
 
 pub async fn run(
-    client: &Client,
     root: &Path,
     command: MachinesCommand,
     format: Format,
 ) -> Result<()> {
-    let mut listing = Listing::read(client, root).await?;
+    let client = match &command {
+        MachinesCommand::SetAddress(it) if it.offline => return it.run_offline(root, format),
+        MachinesCommand::SetAddress(it) => it.connect(root).await.map_err(|error| it.advise(error))?,
+        _ => connect(root).await?,
+    };
+    let mut listing = Listing::read(&client, root).await.map_err(|error| match &command {
+        MachinesCommand::SetAddress(it) => it.advise(error),
+        _ => error,
+    })?;
     match command {
         MachinesCommand::List => return list(&listing.present().await?, format),
         MachinesCommand::Show { machine } => {
@@ -106,59 +104,12 @@ pub async fn run(
         MachinesCommand::Remove { machine, options } => {
             return retire::run(listing, &machine, None, &options, format).await;
         }
-        MachinesCommand::SetAddress { machine, address, dry_run } => {
-            let processes = with_address(listing.present().await?, &machine, &address)?;
-            warn_of_override(root, &machine)?;
-            return publish(listing, processes, dry_run, format).await;
+        MachinesCommand::SetAddress(it) => {
+            return list(&it.run(&mut listing).await.map_err(|error| it.advise(error))?, format);
         }
         MachinesCommand::Publish(dry_run) => {
-            let processes = listing.present().await?;
-            return publish(listing, processes, dry_run, format).await;
+            return list(&addresses::publish(&mut listing, dry_run).await?, format);
         }
     }
     list(&listing.present().await?, format)
-}
-
-async fn publish(
-    mut listing: Listing<'_>,
-    processes: Vec<ListedProcess>,
-    DryRun { dry_run }: DryRun,
-    format: Format,
-) -> Result<()> {
-    if dry_run {
-        tell(&listing.describe(&processes)?);
-    } else {
-        listing.commit(&processes).await?;
-    }
-    list(&processes, format)
-}
-
-fn with_address(
-    mut processes: Vec<ListedProcess>,
-    machine: &str,
-    host: &Host,
-) -> Result<Vec<ListedProcess>> {
-    check_known(&processes, machine)?;
-    ensure!(host.is_reachable(), "no machine can be reached at {}", String::from(host.clone()));
-    for process in processes.iter_mut().filter(|it| machine_of(it) == machine) {
-        for listed in process.address.iter_mut().chain([&mut process.http]) {
-            let old: Address = listed.as_str().parse()?;
-            *listed = ListedAddress::try_from(host.with_port(old.port()).to_string())?;
-        }
-    }
-    Ok(processes)
-}
-
-fn warn_of_override(root: &Path, machine: &str) -> Result<()> {
-    let path = Layout::new(root).topology();
-    let file = Topology::read_file(&path).context("this machine's topology")?;
-    if file.names().any(|(_, name)| machine_of_name(name) == machine) {
-        tell(&format!(
-            "warning: {} lists {machine}, and its addresses override the ledger's. Delete those entries, \
-             here and on every machine that has them.",
-            path.display()
-        ));
-    }
-    tell(&format!("The processes of {machine} take their new address at their next start."));
-    Ok(())
 }

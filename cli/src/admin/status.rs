@@ -1,5 +1,6 @@
 //! `status`: every process and chain of any cluster, and what is wrong with them.
 
+mod addresses;
 mod cures;
 pub mod front_end;
 mod gateway;
@@ -78,6 +79,9 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
             print_line!("")?;
             calm.iter().try_for_each(|it| print_line!("forecast: {}.", it.sentence()))?;
         }
+        for note in addresses::notes(layout, &view, &findings)? {
+            print_line!("\nnote: {note}")?;
+        }
         for note in charter_note(&view).into_iter().chain(engine_note(&view)) {
             print_line!("\nnote: {note}")?;
         }
@@ -92,11 +96,15 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
 /// The cluster as this machine sees it, and all findings with their commands. Errors come first.
 pub async fn examine(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
     let (seen, of_gateway) = tokio::join!(look_as_front_end(layout), gateway::findings(layout));
-    let (view, of_front_end) = seen?;
+    let (mut view, mut of_front_end) = seen?;
+    if Box::pin(addresses::learn(layout, &view)).await {
+        (view, of_front_end) = Box::pin(look_as_front_end(layout)).await?;
+    }
     let mut findings = [findings::of(&view, wall_clock()), of_front_end, of_gateway].concat();
     if view.institutions.is_empty() && findings.iter().all(|it| it.level != Level::Error) {
         findings.extend(Box::pin(front_end::silence(layout)).await);
     }
+    Box::pin(addresses::amend(layout, &view, &mut findings)).await?;
     cures::complete(layout, &mut findings).await;
     findings.sort_by_key(|it| it.level);
     Ok((view, findings))

@@ -14,12 +14,15 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use tributary_client::{Hash, load_genesis};
 use tributary_objects::{Location, ObjectStore};
+use tributary_observer::ObserverConfig;
+use tributary_service::settings::load_from;
 use tributary_warehouse::Warehouse;
 
 use self::duckdb::DuckDb;
 pub use self::selection::Selection;
 pub use self::snapshot::{ATTEMPTS_MAX, Source};
 use crate::cluster::layout::Layout;
+use crate::directory::Kind;
 use crate::exit::{self, WrongUsage};
 use crate::output::{self, Format};
 
@@ -108,13 +111,18 @@ pub async fn run(
 }
 
 pub fn local_store(layout: &Layout) -> Result<Location> {
-    let path = layout.warehouse();
+    let (settings, path) = (layout.root().join("observer.toml"), layout.warehouse());
     if !path.is_dir() {
-        bail!(
-            "there is no {}. `tributary cluster up --warehouse` starts an observer that writes it. \
-             For another warehouse, give --store",
-            path.display()
-        );
+        if settings.is_file()
+            && let Some(store) = load_from::<ObserverConfig>(&settings, [], &[])?.warehouse
+        {
+            return Ok(store);
+        }
+        let advice = match Kind::of(layout.root()) {
+            Kind::Local => "`tributary cluster up --warehouse` starts an observer that writes it",
+            _ => "An observer writes a warehouse if its observer.toml sets `warehouse`",
+        };
+        bail!("there is no {}. {advice}. For another warehouse, give --store", path.display());
     }
     Ok(Location::Directory(path))
 }

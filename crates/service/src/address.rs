@@ -1,7 +1,7 @@
 //! An address as an operator writes it: an IP address or a host name, and a port.
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,19 @@ pub enum Address {
 pub struct AddressError(String);
 
 impl Address {
+    #[must_use]
+    pub fn host(&self) -> Host {
+        Host(self.with_port(0))
+    }
+
+    #[must_use]
+    pub const fn ip(&self) -> Option<IpAddr> {
+        match self {
+            Self::Ip(address) => Some(address.ip()),
+            Self::Named { .. } => None,
+        }
+    }
+
     #[must_use]
     pub fn host_name(&self) -> Option<&str> {
         match self {
@@ -87,6 +100,55 @@ impl TryFrom<String> for Address {
 
     fn try_from(text: String) -> Result<Self, AddressError> {
         text.parse()
+    }
+}
+
+/// An IPv4 address or a host name, without a port.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Host(Address);
+
+impl Host {
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let address = format!("{text}:0").parse().ok();
+        let address = address
+            .filter(|it: &Address| it.host_name().is_some() || text.parse::<Ipv4Addr>().is_ok());
+        address
+            .map(Self)
+            .ok_or_else(|| "expected an IPv4 address or a host name, without a port".to_owned())
+    }
+
+    pub fn with_port(&self, port: u16) -> Address {
+        self.0.with_port(port)
+    }
+
+    /// Whether it can be the address of one machine.
+    pub fn is_reachable(&self) -> bool {
+        let ip = String::from(self.clone()).parse::<Ipv4Addr>();
+        !ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast())
+    }
+}
+
+impl TryFrom<String> for Host {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text)
+    }
+}
+
+impl From<Host> for String {
+    fn from(host: Host) -> Self {
+        match host.0 {
+            Address::Ip(address) => address.ip().to_string(),
+            Address::Named { host, .. } => host,
+        }
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&String::from(self.clone()))
     }
 }
 

@@ -22,6 +22,7 @@ pub mod forecast;
 pub mod limits;
 mod memory;
 pub mod observe;
+pub mod own_address;
 mod readiness_log;
 mod resolver;
 pub mod runtime;
@@ -33,6 +34,7 @@ pub mod telemetry;
 pub mod tls;
 pub mod topology;
 pub mod topology_file;
+mod watchdog;
 
 pub use address::Address;
 pub use args::ServiceArgs;

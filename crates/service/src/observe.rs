@@ -193,6 +193,7 @@ impl Shared {
         let topology_serial = crate::topology_file::serial_in_use();
         let mut status =
             ProcessStatus { reasons, usage, limits, topology_serial, ..self.constant.clone() };
+        status.overrides.clone_from(&crate::topology_file::in_use().overrides);
         (self.details)(&mut status);
         if let Some(node) = &mut status.node {
             node.forecasts = self.forecaster().forecasts(self.started.elapsed());

@@ -28,6 +28,7 @@
 //!
 //! `Topology<Address>` is the file as it is written. In `Topology` the names are looked up.
 
+pub mod addresses;
 mod merge;
 pub mod stored;
 
@@ -41,6 +42,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_types::{ChainId, InstitutionId};
 
+use self::addresses::LocalAddresses;
 pub(crate) use self::merge::unusable_addresses;
 use self::stored::StoredTopology;
 use crate::address::Address;
@@ -128,7 +130,8 @@ pub struct ObserverEntry<A = SocketAddr> {
 
 /// `topology.toml` lists the processes of a cluster. It has no secrets, and running processes follow
 /// changes of it. Until the ledger has the topology, the file is the same on every machine. From then
-/// on it only overrides addresses, and adds what the ledger has never listed. An address is an IPv4 address or a host
+/// on it only adds what the ledger has never listed, and overrides addresses, except with one from which
+/// the ledger has moved that process. An address is an IPv4 address or a host
 /// name, with a port. Environment variables and `--set` do not apply to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(deserialize = "A: Deserialize<'de>"))]
@@ -226,10 +229,8 @@ impl Topology<Address> {
     /// [`TopologyError`], one sentence.
     pub fn read(path: &Path) -> Result<Self, TopologyError> {
         let file = Self::read_file(path)?;
-        Ok(match StoredTopology::of(path).newest() {
-            Some(proof) => file.with_ledger(&proof.topology),
-            None => file,
-        })
+        let ledger = StoredTopology::of(path).newest().map(|proof| proof.topology);
+        Ok(LocalAddresses::read(path)?.merge(file, ledger.as_ref()))
     }
 
     /// Looks up the host names. The addresses of the process `own` become those at which it listens.
@@ -358,7 +359,7 @@ impl<A: Clone + Into<Address>> Topology<A> {
     }
 
     /// Each with the name of its process.
-    fn addresses(&self) -> impl Iterator<Item = (&A, &String)> {
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = (&A, &String)> {
         let nodes = self.nodes.iter().flat_map(|n| [(&n.address, &n.name), (&n.http, &n.name)]);
         let routers = self.routers.iter().flat_map(|r| [(&r.address, &r.name), (&r.http, &r.name)]);
         let observers =

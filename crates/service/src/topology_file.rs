@@ -2,8 +2,7 @@
 //! ledger's topology, and of the addresses of host names.
 
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tributary_ledger::Genesis;
@@ -12,6 +11,7 @@ use tributary_ledger::proof::{ProofVersion, TopologyProof};
 use crate::address::Address;
 use crate::resolver::Resolver;
 use crate::topology::Topology;
+use crate::topology::addresses::{LocalAddresses, OVERRIDES_MAX, Override};
 use crate::topology::stored::{Stamp, StoreError, StoredTopology, check_signers};
 
 /// How often a process looks at the files.
@@ -44,12 +44,23 @@ impl FadingPoll {
 }
 
 /// A process follows one topology.
-static SERIAL_IN_USE: AtomicU64 = AtomicU64::new(0);
+static IN_USE: Mutex<Option<Arc<InUse>>> = Mutex::new(None);
+
+#[derive(Default)]
+pub(crate) struct InUse {
+    serial: Option<u64>,
+    pub topology: Topology,
+    pub overrides: Vec<Override>,
+}
+
+pub(crate) fn in_use() -> Arc<InUse> {
+    IN_USE.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default()
+}
 
 /// The serial of the ledger's topology that this process uses. `None` while it has only a file.
 #[must_use]
 pub fn serial_in_use() -> Option<u64> {
-    Some(SERIAL_IN_USE.load(Ordering::Relaxed)).filter(|serial| *serial > 0)
+    in_use().serial.filter(|serial| *serial > 0)
 }
 
 #[derive(Debug)]
@@ -60,6 +71,9 @@ pub struct TopologyFile {
     last_good: Topology<Address>,
     stored: StoredTopology,
     stamp: Stamp,
+    local: LocalAddresses,
+    /// Has the former addresses that only unstored proofs have shown.
+    unstored_moves: LocalAddresses,
     proof: Option<Arc<TopologyProof>>,
     /// `last_good` with the topology of `proof`.
     merged: Topology<Address>,
@@ -75,21 +89,43 @@ impl TopologyFile {
     pub fn new(path: PathBuf) -> Self {
         let (seen, last_good, stamp, proof, merged, unstored, refusal) = Default::default();
         let (stored, resolver) = (StoredTopology::of(&path), Resolver::new());
-        Self { path, seen, last_good, stored, stamp, proof, merged, unstored, refusal, resolver }
+        let (local, unstored_moves) = Default::default();
+        Self { path, seen, last_good, stored, stamp, local, unstored_moves, proof, merged, unstored, refusal, resolver }
     }
 
     /// The topology at the first call, and whenever a file or an address has changed. A bad file is
     /// logged once. It never waits for a lookup: the address comes with a later call.
     pub fn changed(&mut self) -> Option<Topology> {
-        let is_new = self.read_if_changed() | self.read_proof_if_changed();
+        let stamp = self.stored.stamp();
+        let is_touched = std::mem::replace(&mut self.stamp, stamp) != self.stamp;
+        let mut is_new = self.read_if_changed() | self.read_proof_if_changed(is_touched);
+        if is_new || is_touched {
+            is_new |= self.read_local_addresses();
+        }
+        let ledger = self.proof.as_ref().map(|proof| &proof.topology);
         if is_new {
-            self.merged = match &self.proof {
-                Some(proof) => self.last_good.clone().with_ledger(&proof.topology),
-                None => self.last_good.clone(),
-            };
+            self.merged = self.local.merge(self.last_good.clone(), ledger);
         }
         let has_moved = self.resolver.update(&self.merged.host_names(), Duration::ZERO);
-        (is_new || has_moved).then(|| self.merged.map(|_, address| self.resolver.resolve(address)))
+        (is_new || has_moved).then(|| {
+            let topology = self.merged.map(|_, address| self.resolver.resolve(address));
+            let overrides = ledger.map(|it| self.local.overrides(&self.path, &self.merged, it));
+            let overrides = overrides.into_iter().flatten().take(OVERRIDES_MAX).collect();
+            let now = InUse { serial: ledger.map(|it| it.serial), topology: topology.clone(), overrides };
+            *IN_USE.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(now));
+            topology
+        })
+    }
+
+    /// Returns whether they have changed.
+    fn read_local_addresses(&mut self) -> bool {
+        let mut local = LocalAddresses::read(&self.path).unwrap_or_else(|error| {
+            tracing::warn!("the last good addresses stay in use: {error}");
+            LocalAddresses { offline: self.local.offline.clone(), former: self.stored.former() }
+        });
+        self.unstored_moves.follow_offline(&local.offline);
+        local.add_former(self.unstored_moves.former.clone());
+        std::mem::replace(&mut self.local, local) != self.local
     }
 
     /// The proof in the topology that [`TopologyFile::changed`] has last returned.
@@ -111,6 +147,7 @@ impl TopologyFile {
             Ok(()) => return,
             // The process goes on with it, and learns it again after a restart.
             Err(error @ StoreError::Io { .. }) => {
+                self.unstored_moves.note(known, proof);
                 self.unstored = Some(proof.clone());
                 error.to_string()
             }
@@ -132,17 +169,14 @@ impl TopologyFile {
     }
 
     /// A running process never goes back to an older proof, whatever happens to the files.
-    fn read_proof_if_changed(&mut self) -> bool {
-        let (stamp, unstored) = (self.stored.stamp(), self.unstored.take());
-        let stored =
-            (std::mem::replace(&mut self.stamp, stamp) != self.stamp).then(|| self.stored.newest());
+    fn read_proof_if_changed(&mut self, is_touched: bool) -> bool {
+        let (stored, unstored) = (is_touched.then(|| self.stored.newest()), self.unstored.take());
         let newest =
             stored.flatten().into_iter().chain(unstored).max_by_key(TopologyProof::version);
         let newer = newest.filter(|it| Some(it.version()) > self.version());
         let Some(newer) = newer else { return false };
         tracing::info!("the ledger's topology {} is in use", newer.topology.serial);
         crate::topology::unusable_addresses(&newer.topology).for_each(|it| tracing::warn!("{it}"));
-        SERIAL_IN_USE.store(newer.topology.serial, Ordering::Relaxed);
         self.proof = Some(Arc::new(newer));
         true
     }

@@ -93,9 +93,11 @@ impl Dialler {
             match attempt {
                 Ok((connection, peer)) => {
                     let begin = Instant::now();
+                    let moved = self.close_if_moved(connection.clone(), addresses.clone());
                     let served = tokio::select! {
                         served = self.serve(connection, &peer, probe.as_ref(), &sessions) => served,
                         never = self.report_return(&peer, begin) => match never {},
+                        never = moved => match never {},
                     };
                     if served.is_none() {
                         return;
@@ -279,6 +281,28 @@ impl Dialler {
     /// Elections and detours deal with a silent node.
     fn watches_silence(&self) -> bool {
         self.expected.role != RoleKind::Node
+    }
+
+    /// A detour would keep a connection to the peer's old address alive for ever. A direct one stays
+    /// while it works, so that a mistyped address cuts nothing at once.
+    async fn close_if_moved(
+        &self,
+        connection: Connection,
+        mut addresses: watch::Receiver<SocketAddr>,
+    ) -> Infallible {
+        let mut way = self.way.clone();
+        loop {
+            let wanted = *addresses.borrow_and_update();
+            let is_on_detour = way.borrow_and_update().is_some();
+            if is_on_detour && wanted != self.address && wanted.port() != 0 {
+                connection.close(CloseCode::Done.code(), b"another address");
+            }
+            tokio::select! {
+                Ok(()) = addresses.changed() => {}
+                Ok(()) = way.changed() => {}
+                else => return std::future::pending().await,
+            }
+        }
     }
 
     /// During a detour, a refusal on the direct way may come from a firewall. A detour that only

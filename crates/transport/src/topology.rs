@@ -1,7 +1,9 @@
 //! Asks nodes for a newer proof of the ledger's topology. Every process does so, and verifies the
 //! answers itself.
 
+use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
@@ -11,7 +13,7 @@ use tributary_ledger::proof::{ProofVersion, TopologyProof};
 use tributary_wire::node::{NodeReply, NodeRequest};
 use tributary_wire::{decode, encode};
 
-use crate::{NodeLinks, PeerLink, Trust};
+use crate::{Credentials, Endpoint, NodeLinks, PeerLink, Trust};
 
 const ASK_INTERVAL: Duration = Duration::from_millis(500);
 const REPLY_WAIT: Duration = Duration::from_secs(5);
@@ -120,6 +122,28 @@ pub async fn newest(
         }
     }
     Newest { proof, answers, has_majority: answers == majority }
+}
+
+/// As [`newest`], for a process that has not started yet. Call it outside of a runtime.
+///
+/// # Errors
+/// If the credentials cannot be read, or no node answers.
+pub fn ask_once<'a>(
+    [ca, certificate, key]: [&Path; 3],
+    genesis: &Genesis,
+    nodes: impl Iterator<Item = Source<'a>>,
+    known: Option<&TopologyProof>,
+) -> io::Result<Option<TopologyProof>> {
+    let credentials = Credentials::load(ca, certificate, key).map_err(io::Error::other)?;
+    credentials.trust().follow(genesis);
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let endpoint = Endpoint::client(&credentials).map_err(io::Error::other)?;
+        let mut links = NodeLinks::new(endpoint.clone());
+        let asked = nodes.map(|(name, address, _)| links.to(name, address)).collect();
+        let found = newest(asked, credentials.trust(), genesis, known).await;
+        endpoint.close().await;
+        (found.answers > 0).then_some(found.proof).ok_or_else(|| io::Error::other("no node answers"))
+    })
 }
 
 /// True without a charter.

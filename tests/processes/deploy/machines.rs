@@ -45,6 +45,13 @@ impl Machines {
         said
     }
 
+    fn renumber(&mut self, name: &str, ip: &str) {
+        self.on(name).run(&format!("ip address flush dev eth0; ip address add {ip}/16 dev eth0"));
+        for machine in self.0.values() {
+            machine.run("ip neighbour flush all");
+        }
+    }
+
     fn list(&mut self) -> String {
         // Stderr can warn of a router that is still starting.
         let said = self.on("alpha").says("sudo tributary machines list 2> list.log", 0, "");
@@ -111,6 +118,7 @@ fn machines_come_and_go_under_load_and_nothing_is_lost() {
     lose_a_disk(machines);
     machines.on("alpha").says("sudo tributary machines remove golf", 0, "golf has left");
     restore(machines);
+    change_addresses(machines);
     machines.on("alpha").says("sudo tributary books", 0, "");
 }
 
@@ -133,12 +141,20 @@ fn replace_a_dead_one(machines: &mut Machines) {
         1,
         "the last router of institution 2",
     );
-    let said = machines.follow("## Replace a machine", 0..5);
+    // Echo takes bravo's address.
+    let listed = machines.list();
+    let host = listed.split_once("bravo shard-node ").and_then(|it| it.1.split_once(':')).expect("listed").0;
+    machines.on("bravo").run("ip address flush dev eth0");
+    machines.renumber("echo", "10.20.2.10");
+    machines.follow("## Replace a machine", 0..1);
+    machines.on("echo").says(&format!("sudo tributary deploy init echo --address {host} --join"), 0, "");
+    machines.on("alpha").says("sudo tributary deploy admit echo.json", 1, "the same address");
+    let said = machines.follow("## Replace a machine", 2..5);
     assert!(
         said.contains("5 certificates of bravo are revoked") && said.contains("The batch key"),
         "{said}"
     );
-    assert!(!machines.list().contains("bravo"));
+    assert!(!machines.list().contains("bravo "));
     machines.on("echo").says("sudo tributary account bea", 0, "7.00 GBP");
     machines.on("echo").says("sudo tributary pay issuer bea 1.00", 0, "committed");
     machines.on("alpha").says(
@@ -251,4 +267,35 @@ fn restore(machines: &mut Machines) {
     guide::back_up_and_restore(&mut all, "11.00 GBP");
     machines.0.extend(all.into_iter().map(|it| (it.name, it)));
     machines.on("hotel").says("sudo tributary pay issuer hal 3.00", 0, "committed");
+}
+
+/// Charlie is in the `topology.toml` of the first machines. It moves offline, and then while it is down.
+fn change_addresses(machines: &mut Machines) {
+    let set = |ip: &str| format!("sudo tributary machines set-address charlie {ip}");
+    machines.on("charlie").stop();
+    machines.renumber("charlie", "10.20.3.11");
+    for name in ["alpha", "charlie"] {
+        machines.on(name).says(&(set("10.20.3.11") + " --offline"), 0, "now looks for charlie");
+    }
+    machines.on("charlie").says(START, 0, "");
+    let alpha = machines.on("alpha");
+    let said = alpha.says("sudo tributary status || true", 0, "addresses.toml on alpha has charlie");
+    assert!(said.contains("tributary machines publish"), "{said}");
+    alpha.says("sudo tributary machines publish", 0, "10.20.3.11:7001");
+    machines.check();
+
+    machines.on("charlie").stop();
+    machines.renumber("charlie", "10.20.3.12");
+    machines.on("alpha").says(&set("10.20.3.12"), 0, "charlie is now at 10.20.3.12");
+    machines.on("charlie").says(START, 0, "");
+    let is_well = "tributary status > status.txt; ! grep -E 'the ledger has|is broken' status.txt";
+    machines.on("alpha").wait_for("all find charlie", is_well);
+
+    // A process that runs ends, and systemd would start it again.
+    machines.on("charlie").run("ip address add 10.20.3.13/16 dev eth0");
+    machines.on("alpha").says(&set("10.20.3.13"), 0, "");
+    machines.on("charlie").wait_for("it ends", "grep 'has moved to 10.20.3.13' charlie-shard-node.log");
+    machines.on("charlie").stop();
+    machines.on("charlie").says(START, 0, "");
+    machines.on("alpha").wait_for("all find charlie again", is_well);
 }

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{AccountClass, InstitutionId};
 use tributary_service::Topology;
+use tributary_service::topology::addresses::{LocalAddresses, OFFLINE_FILE};
 use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::trust::Anchor;
@@ -142,6 +143,13 @@ fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static s
     if !matches!(identity.role, Role::Merchant(_)) {
         files.push(("topology.toml", read(&layout.topology())?));
         let proof = StoredTopology::of(&layout.topology()).newest();
+        let LocalAddresses { offline, former } = LocalAddresses::read(&layout.topology())?;
+        if !offline.is_empty() {
+            files.push((OFFLINE_FILE, toml::to_string(&offline)?));
+        }
+        if !former.is_empty() {
+            files.push(("topology.former", serde_json::to_string(&former)?));
+        }
         files.extend(
             proof
                 .map(|it| serde_json::to_string(&it))

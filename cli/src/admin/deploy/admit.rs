@@ -16,6 +16,7 @@ use super::bundle::Bundle;
 use super::create::Files;
 use super::files::{CA, Holder, Issuer, Request, write_json};
 use super::roles::{Admission, RoleArguments};
+use crate::admin::machines::addresses::let_replace;
 use crate::admin::machines::listing::Listing;
 use crate::admin::machines::machine::list;
 use crate::admin::machines::plan::DryRun;
@@ -108,6 +109,9 @@ async fn give_roles(
         admissions.iter().flat_map(|it| it.processes.clone()).collect::<Vec<_>>(),
         arguments.dry_run.dry_run,
     );
+    if let Some(old) = &arguments.roles.like {
+        let_replace(&mut listing, &processes, old, &new).await?;
+    }
     let effect = listing.describe(&processes)?;
     ensure!(
         requests.len() == 1 || !arguments.roles.is_new_institution(),

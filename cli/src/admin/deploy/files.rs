@@ -13,7 +13,6 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
@@ -21,6 +20,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tributary_client::{ChainId, ProcessKind, PublicKey};
 use tributary_service::Address;
+pub use tributary_service::address::Host;
 use tributary_service::topology::NodeRole;
 use tributary_transport::authority::CertificateAuthority;
 
@@ -76,11 +76,6 @@ pub struct NewMember {
     /// Its own CA's certificate, as PEM.
     pub ca: String,
 }
-
-/// An IPv4 address or a host name, without a port.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Host(Address);
 
 impl Holder {
     pub const NODES: [Self; 2] = [Self::ShardNode, Self::HfAggregator];
@@ -139,44 +134,6 @@ impl Holder {
 
     pub fn config(self) -> String {
         format!("{}.toml", if self == Self::FrontEnd { "client" } else { self.stem() })
-    }
-}
-
-impl Host {
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let address = format!("{text}:0").parse().ok();
-        let address = address
-            .filter(|it: &Address| it.host_name().is_some() || text.parse::<Ipv4Addr>().is_ok());
-        address
-            .map(Self)
-            .ok_or_else(|| "expected an IPv4 address or a host name, without a port".to_owned())
-    }
-
-    pub fn with_port(&self, port: u16) -> Address {
-        self.0.with_port(port)
-    }
-
-    /// Whether it can be the address of one machine.
-    pub fn is_reachable(&self) -> bool {
-        let ip = String::from(self.clone()).parse::<Ipv4Addr>();
-        !ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast())
-    }
-}
-
-impl TryFrom<String> for Host {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        Self::parse(&text)
-    }
-}
-
-impl From<Host> for String {
-    fn from(host: Host) -> Self {
-        match host.0 {
-            Address::Ip(address) => address.ip().to_string(),
-            Address::Named { host, .. } => host,
-        }
     }
 }
 

@@ -39,7 +39,7 @@ pub struct RoleArguments {
     roles: Vec<MachineRole>,
     /// It gets the roles and the institution of this machine, which it can then replace.
     #[arg(long, value_name = "MACHINE", conflicts_with_all = ["roles", "institution", "new_institution"])]
-    like: Option<String>,
+    pub like: Option<String>,
     /// The institution of its router and gateway, by name or number. By default your own.
     #[arg(long, value_name = "NAME")]
     institution: Option<String>,

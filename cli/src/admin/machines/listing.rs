@@ -14,9 +14,11 @@ use tributary_client::{
 use tributary_ledger::rules_version::RULES_WITH_TOPOLOGY;
 use tributary_reports::charter::words;
 use tributary_reports::progress::heights;
+use tributary_service::topology::addresses::LocalAddresses;
 use tributary_service::topology::stored::StoredTopology;
 use tributary_service::{Address, Topology};
 
+use super::machine::machine_of;
 use crate::admin::shape::operator_orders::{CHAIN_WAIT, OLD_RULES, recorded};
 use crate::cluster::layout::Layout;
 use crate::commands::if_known;
@@ -34,6 +36,8 @@ pub struct Listing<'a> {
     pub proof: Option<TopologyProof>,
     /// Whether the next change says that the cluster uses BFT.
     pub uses_bft: bool,
+    /// Pairs of machines that may have the same addresses: a dead one, and its replacement.
+    pub may_share: Vec<[String; 2]>,
 }
 
 /// What a chain says of its validators.
@@ -61,7 +65,7 @@ impl<'a> Listing<'a> {
             "a local cluster is one machine: `chains add` and `validators` start and stop its nodes"
         );
         let uses_bft = Topology::read_file(&Layout::new(root).topology())?.uses_bft;
-        let mut listing = Self { client, root, proof: None, uses_bft };
+        let mut listing = Self { client, root, proof: None, uses_bft, may_share: Vec::new() };
         listing.fetch().await?;
         Ok(listing)
     }
@@ -87,8 +91,13 @@ impl<'a> Listing<'a> {
     /// The processes as the ledger should list them now: with those that only the local file has, with the
     /// validators that were ordered, and without those that have left.
     pub async fn present(&self) -> Result<Vec<ListedProcess>> {
+        self.present_with(&LocalAddresses::read(&Layout::new(self.root).topology())?).await
+    }
+
+    /// `local` counts only for the processes that the ledger lacks.
+    pub async fn present_with(&self, local: &LocalAddresses) -> Result<Vec<ListedProcess>> {
         let ledger = self.ledger();
-        let merged = Topology::read_file(&Layout::new(self.root).topology())?.with_ledger(&ledger);
+        let merged = local.merge(Topology::read_file(&Layout::new(self.root).topology())?, Some(&ledger));
         let mut processes = ledger.processes.clone();
         let unlisted = entries_of(&merged, &self.client.institutions().await?)?.into_iter();
         processes.extend(unlisted.filter(|it| ledger.process(it.name.as_str()).is_none()));
@@ -276,7 +285,7 @@ impl<'a> Listing<'a> {
     /// `None` if nothing would change.
     fn change_to(&self, processes: &[ListedProcess]) -> Result<Option<TopologyChange>> {
         let now = self.ledger();
-        check_addresses(processes, &now)?;
+        check_addresses(processes, &now, &self.may_share)?;
         let is_gone = |old: &&ListedProcess| processes.iter().all(|it| it.name != old.name);
         let stay: BTreeSet<_> =
             processes.iter().flat_map(|it| &it.replicas).map(ListedReplica::place).collect();
@@ -325,7 +334,7 @@ fn news_of(new: &ListedProcess, old: Option<&ListedProcess>) -> Option<ListedPro
 }
 
 /// The ledger does not check this, because one member could then take the address of another's next machine.
-fn check_addresses(processes: &[ListedProcess], now: &LedgerTopology) -> Result<()> {
+fn check_addresses(processes: &[ListedProcess], now: &LedgerTopology, may_share: &[[String; 2]]) -> Result<()> {
     let addresses =
         |it: &ListedProcess| it.address.iter().chain([&it.http]).cloned().collect::<Vec<_>>();
     let is_changed = |new: &&ListedProcess| {
@@ -333,9 +342,18 @@ fn check_addresses(processes: &[ListedProcess], now: &LedgerTopology) -> Result<
     };
     for new in processes.iter().filter(is_changed) {
         for other in processes.iter().filter(|other| other.name != new.name) {
+            let (first, second) = (machine_of(other), machine_of(new));
+            if may_share.iter().any(|it| *it == [first, second] || *it == [second, first]) {
+                continue;
+            }
             if let Some(taken) = addresses(new).into_iter().find(|it| addresses(other).contains(it))
             {
-                bail!("{} and {} would have the same address {taken}", other.name, new.name);
+                bail!(
+                    "{} and {} would have the same address {taken}. A new machine can take that of a dead \
+                     one, with `deploy admit REQUEST --like MACHINE`",
+                    other.name,
+                    new.name
+                );
             }
         }
     }

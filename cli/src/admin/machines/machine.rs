@@ -3,15 +3,9 @@
 use anyhow::{Result, bail};
 use serde_json::json;
 use tributary_client::ListedProcess;
+pub use tributary_service::topology::addresses::machine_of_name;
 
 use crate::output::{Format, Rows, print};
-
-const SUFFIXES: [&str; 6] = ["-shard", "-hf", "-router", "-relay", "-observer", "-gateway"];
-
-/// `deploy` names a process after its machine. A process with another name counts as a machine of its own.
-pub fn machine_of_name(process: &str) -> &str {
-    SUFFIXES.iter().find_map(|suffix| process.strip_suffix(suffix)).unwrap_or(process)
-}
 
 pub fn machine_of(process: &ListedProcess) -> &str {
     machine_of_name(process.name.as_str())

@@ -91,7 +91,7 @@ pub async fn run(
     ));
     if before.iter().any(|it| it.kind == ProcessKind::Router && machine_of(it) == machine) {
         tell(
-            "Take its router out of `routers` in each client.toml, or front-ends go on trying it.",
+            "Take its router out of `routers` in the client.toml of your own programs, or they go on trying it.",
         );
     }
     list(&processes, format)

@@ -81,6 +81,15 @@ impl Client {
         self.routers().set_further(addresses)
     }
 
+    /// As [`Client::use_routers`], but these also take the place of the configured routers. An empty
+    /// list changes nothing.
+    ///
+    /// # Errors
+    /// As [`Client::use_routers`].
+    pub fn replace_routers(&self, addresses: &[String]) -> Result<(), NamedRouterError> {
+        self.routers().replace(addresses)
+    }
+
     /// Uses all routers that the ledger's topology lists for this client's institution. A program that
     /// runs for long calls it from time to time, and so follows machines that come and go.
     ///

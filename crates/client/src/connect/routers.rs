@@ -42,8 +42,8 @@ pub(crate) struct Routers {
     expected: Expected,
     /// `None` for an auditor, and for a reader of an observer.
     institution: Option<InstitutionId>,
-    /// How many routers come from the configuration. They are listed first, and are never removed.
-    configured: usize,
+    /// How many routers come from the configuration. They are listed first. Only `replace` removes them.
+    configured: AtomicUsize,
     known: watch::Sender<Arc<KnownRouters>>,
     /// Index of the router in use, modulo their number.
     current: AtomicUsize,
@@ -122,15 +122,28 @@ impl Routers {
         let by_ip = config.routers.iter().map(|it| Router::at(*it, &endpoint, &expected));
         let by_name = config.named_routers.iter().map(|it| Router::named(it, &endpoint, &expected));
         let known = watch::Sender::new(KnownRouters::new(by_ip.chain(by_name).collect()));
-        let (configured, current) = (config.router_count(), AtomicUsize::new(0));
+        let (configured, current) = (AtomicUsize::new(config.router_count()), AtomicUsize::new(0));
         let institution = config.institution_of_routers();
         Ok(Self { endpoint, expected, institution, configured, known, current })
     }
 
     /// Replaces the routers beside the configured ones. Those that stay keep their connections.
     pub(crate) fn set_further(&self, addresses: &[String]) -> Result<(), NamedRouterError> {
+        self.set_after(self.configured.load(Ordering::Relaxed), addresses)
+    }
+
+    /// Makes these the configured routers, unless there are none.
+    pub(crate) fn replace(&self, addresses: &[String]) -> Result<(), NamedRouterError> {
+        if !addresses.is_empty() {
+            self.set_after(0, addresses)?;
+            self.configured.store(self.known().all.len(), Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    fn set_after(&self, kept: usize, addresses: &[String]) -> Result<(), NamedRouterError> {
         let (before, (_, used)) = (self.known(), self.in_use());
-        let mut all = before.all[..self.configured].to_vec();
+        let mut all: Vec<_> = before.all.iter().take(kept).cloned().collect();
         for address in addresses {
             let is_it = |it: &&Arc<Router>| it.address.eq_ignore_ascii_case(address);
             if all.iter().any(|it| is_it(&it)) {

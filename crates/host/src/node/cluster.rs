@@ -10,6 +10,7 @@ use tributary_chain::topology::{LedgerTopology, ListedReplica};
 use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{ChainKind, Genesis, ShapeProof};
 use tributary_service::keys::{DeviceKey, KeyError};
+use tributary_service::topology::addresses::LocalAddresses;
 use tributary_service::topology::stored::StoredTopology;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology, TopologyError};
 use tributary_types::{ChainId, Hash, SigningKey};
@@ -97,13 +98,13 @@ impl Cluster {
         if let Some(path) = &config.birth {
             genesis = with_added_chains(&genesis, path)?;
         }
-        let mut written = Topology::read_file(&config.topology)?;
+        let written = Topology::read_file(&config.topology)?;
         let proof = StoredTopology::of(&config.topology).newest().map(Arc::new);
         if let Some(proof) = &proof {
             genesis = with_chains_of(proof, genesis)?;
-            written = written.with_ledger(&proof.topology);
         }
-        let topology = written.look_up_as(&config.name);
+        let (local, ledger) = (LocalAddresses::read(&config.topology)?, proof.as_ref().map(|it| &it.topology));
+        let topology = local.merge(written, ledger).look_up_as(&config.name);
         check_places(&genesis, &topology)?;
         Ok(Self { hash: genesis.hash(), genesis, topology, proof })
     }

@@ -203,3 +203,14 @@ async fn the_listener_judges_the_caller_and_not_the_third_node() {
     setup.link.request("hello").await.unwrap_err();
     assert_eq!(setup.recorder.requests(), 0);
 }
+
+#[tokio::test]
+async fn a_detour_ends_when_the_address_is_corrected() {
+    let mut setup = Setup::new("r", NONE).await;
+    let _third = setup.add_honest("b");
+    setup.goes_through(Some("b")).await;
+    let right = setup.listener.local_addr().unwrap();
+    setup.link.set_address(right);
+    eventually("proved", || setup.endpoint.proved_address("a") == Some(right)).await;
+    setup.goes_through(None).await;
+}
