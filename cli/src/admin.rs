@@ -8,6 +8,7 @@ pub(crate) mod keys;
 pub(crate) mod machines;
 pub(crate) mod node;
 mod owner;
+pub(crate) mod recovery;
 pub(crate) mod rules;
 pub(crate) mod run;
 pub(crate) mod shape;

@@ -14,6 +14,7 @@ use crate::accounts::names::display::NamesCommand;
 use crate::accounts::registry::{AssetsCommand, InstitutionsCommand};
 use crate::accounts::users::AccountsCommand;
 use crate::admin::backup::BackupCommand;
+use crate::admin::recovery::RecoveryCommand;
 use crate::admin::certificates::CertificatesArguments;
 use crate::admin::deploy::DeployCommand;
 use crate::admin::keys::KeysCommand;
@@ -306,6 +307,11 @@ pub enum UserCommand {
     /// --cluster is /etc/tributary by default.
     #[command(subcommand)]
     Backup(BackupCommand),
+    /// Restore this machine after a disaster, and track what is left to do.
+    ///
+    /// --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Recovery(RecoveryCommand),
     #[command(flatten)]
     Shape(ShapeCommand),
     /// Show or upgrade the protocol version, and set its limits.

@@ -1,4 +1,4 @@
-//! Asks a person before a key signs.
+//! Asks a person before a key signs, or data are replaced.
 
 use std::io::{self, IsTerminal as _};
 
@@ -10,9 +10,12 @@ use crate::exit::tell;
 pub fn confirm_signing(effect: &str, verb: &str, is_given: bool) -> Result<()> {
     tell(effect);
     if !is_given && io::stdin().is_terminal() {
-        tell(&format!("Do you {verb} this? Type yes to sign."));
-        let answer = io::stdin().lines().next().transpose()?;
-        ensure!(answer.is_some_and(|it| it.trim() == "yes"), "nothing was signed");
+        ensure!(is_yes(&format!("Do you {verb} this? Type yes to sign."))?, "nothing was signed");
     }
     Ok(())
+}
+
+pub fn is_yes(question: &str) -> Result<bool> {
+    tell(question);
+    Ok(io::stdin().lines().next().transpose()?.is_some_and(|it| it.trim() == "yes"))
 }

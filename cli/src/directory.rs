@@ -3,8 +3,9 @@
 //! The kind follows from the files that every version has written there.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::admin::deploy::files::{Holder, MACHINE};
 use crate::cluster::layout::Layout;
@@ -100,6 +101,18 @@ const GUIDE: &str = "/usr/share/doc/tributary/docs/operate/keys-and-certificates
 pub fn units(root: &Path) -> Vec<String> {
     let own = Holder::PROCESSES.into_iter().filter(|it| root.join(it.config()).exists());
     own.map(|it| format!("tributary@{}", it.stem())).collect()
+}
+
+/// `verb` is `enable`, which also starts the units, or `disable`, which also stops them.
+pub fn switch_units(verb: &str, units: &[String]) -> Result<()> {
+    if units.is_empty() {
+        return Ok(());
+    }
+    let line = format!("systemctl {verb} --now {}", units.join(" "));
+    let status = Command::new("systemctl").args([verb, "--now"]).args(units).status();
+    let status = status.with_context(|| format!("cannot run `{line}`"))?;
+    ensure!(status.success(), "`{line}` has failed: `deploy check` may tell why");
+    Ok(())
 }
 
 /// What to do if no router of this directory answers.

@@ -55,6 +55,7 @@ pub const TOPICS: [Topic; 8] = [
             "certificates",
             "keys",
             "backup",
+            "recovery",
             "database",
             "index",
             "node",

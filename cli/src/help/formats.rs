@@ -48,6 +48,7 @@ const EXCEPTIONS: [(&[Format], &[&str]); 4] = [
             "messages listen",
             "messages verify",
             "proofs verify",
+            "recovery done",
             "run",
             "sample",
             "sign",

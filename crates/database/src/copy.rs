@@ -5,7 +5,7 @@ mod tables;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
 use sqlx::{AnyConnection, Connection as _, Executor as _};
@@ -19,6 +19,8 @@ use crate::sql::sql;
 use crate::{folder, migrations, pool};
 pub use tables::Copied;
 use tables::step;
+
+const SQLITE_MAGIC: [u8; 16] = *b"SQLite format 3\0";
 
 impl Database {
     pub async fn size_bytes(&self) -> Result<i64> {
@@ -51,6 +53,30 @@ impl Database {
             return Err(error);
         }
         File::open(&draft).and_then(|it| it.sync_all()).map_err(at(&draft))?;
+        tributary_files::rename(&draft, &file).map_err(at(&file))
+    }
+
+    /// Fails where [`Database::install`] would refuse, and changes nothing.
+    pub fn check_install(&self, backup: &Path) -> Result<()> {
+        if !self.is_absent() || with_suffix(&self.location().sqlite_file(), "-wal").exists() {
+            let reason = format!("{} exists, and is never overwritten", self.location());
+            return Err(Error::Unusable(reason));
+        }
+        let mut start = [0_u8; SQLITE_MAGIC.len()];
+        File::open(backup).and_then(|mut it| it.read_exact(&mut start)).map_err(at(backup))?;
+        if start == SQLITE_MAGIC { Ok(()) } else { Err(at(backup)("it is not an SQLite file")) }
+    }
+
+    /// Puts a copy of a backup in the place of a lost SQLite file.
+    pub fn install(&self, backup: &Path) -> Result<()> {
+        self.check_install(backup)?;
+        self.create_folder()?;
+        let file = self.location().sqlite_file();
+        let draft = with_suffix(&file, ".draft");
+        folder::create_file(&draft, self.folder())?;
+        let mut source = File::open(backup).map_err(at(backup))?;
+        let mut copy = File::create(&draft).map_err(at(&draft))?;
+        io::copy(&mut source, &mut copy).and_then(|_| copy.sync_all()).map_err(at(&draft))?;
         tributary_files::rename(&draft, &file).map_err(at(&file))
     }
 

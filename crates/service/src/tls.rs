@@ -56,6 +56,7 @@ impl TlsPaths {
 }
 
 /// The directory that systemd gives the process for its files.
-pub(crate) fn state_directory() -> Option<PathBuf> {
+#[must_use]
+pub fn state_directory() -> Option<PathBuf> {
     std::env::split_paths(&std::env::var_os("STATE_DIRECTORY")?).next()
 }

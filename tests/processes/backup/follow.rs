@@ -161,6 +161,8 @@ fn a_bucket_follows_through_kills_and_restores_from_its_checkpoints() {
     follower.stop();
     cluster.stop();
     let id = cluster.id_of(&vault.line("verify --from-checkpoints", place));
+    let rehearse = format!("rehearse --into {}", vault.path("rehearsal").display());
+    assert_eq!(cluster.id_of(&vault.line(&rehearse, place)), id);
     restore(&cluster, &vault, place, &id, &made);
     assert_eq!(history(), before);
     check_money(&cluster, &paid, &last, "81.00");

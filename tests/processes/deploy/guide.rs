@@ -112,8 +112,9 @@ pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
     let verified = said.last().and_then(|said| said.split_once("Backup ")).expect("an id").1;
     let id = verified.split(' ').next().expect("an id");
     assert!(!said.concat().contains("but its ledger has topology"), "{said:?}");
-    for machine in machines.iter_mut() {
-        machine.stop();
+    machines.iter_mut().for_each(Namespace::stop);
+    // The first one keeps its old data.
+    for machine in &machines[1..] {
         machine.run("rm -r /var/lib/tributary/*");
     }
     let said = machines[0].says("sudo tributary books", 1, "`systemctl start tributary@router`");
@@ -121,10 +122,14 @@ pub fn back_up_and_restore(machines: &mut [Namespace], balance: &str) {
     let restore = lines("docs/operate/disaster-recovery.md", "## Restore the ledger");
     let as_unit = restore[0].replace("sudo ", "sudo -u tributary ");
     machines[0].says(&as_unit, 1, "run the command with plain `sudo`");
+    machines[0].says(&restore[0].replace("--id ID", &format!("--id {id}")), 1, "add --yes");
     for line in restore {
         for machine in machines.iter_mut() {
-            machine.says(&line.replace("--id ID", &format!("--id {id}")), 0, "");
+            machine.says(&line.replace("--id ID", &format!("--id {id} --yes")), 0, "");
         }
+    }
+    for line in lines("docs/operate/disaster-recovery.md", "## After a restore").iter().take(2) {
+        machines[0].says(line, 0, "Done: ");
     }
     machines[0].says("sudo tributary account ann", 0, balance);
 }

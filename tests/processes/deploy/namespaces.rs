@@ -28,6 +28,7 @@ const STAND_INS: [(&str, &str); 3] = [
     (
         "systemctl",
         r#"[ "$1" = daemon-reload ] && exit
+           [ "$1 $2" = 'disable --now' ] && exec test ! -e /etc/units
            [ "$1 $2" = 'enable --now' ] && shift 2 && echo "$@" >> /etc/units"#,
     ),
 ];

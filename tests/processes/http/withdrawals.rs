@@ -257,6 +257,8 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
 
     let api = Api::start(&cluster, &[]);
     assert_eq!(api.withdrawn("lost=true&state=sent"), [20_000, 4, 2]);
+    cluster.says("status --wait 60", 0, &["recovery done withdrawals"]);
+    cluster.says("recovery done withdrawals", 1, &[&format!("withdrawals rebook {uncovered}")]);
     assert!(api.withdrawn("state=requested").is_empty());
     api.step(&unsent, "sent").has_problem(422, "wrong_state");
     api.step(&uncovered, "return").has_problem(422, "wrong_state");
@@ -279,6 +281,7 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
     the_third_release_replays(&api, &cluster, [("return", &return_lost), ("rebook", &uncovered)]);
     api.step(&both_lost, "return").is(200, &json!({"replayed": true}));
     assert_eq!(api.withdrawn("lost=true"), [16]);
+    cluster.says("recovery done withdrawals", 0, &["never sent: 1"]);
     api.ann_has(9_995);
     let paid = api.pay("old", &payment(5)).field("id");
     drop(api);

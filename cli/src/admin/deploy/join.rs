@@ -5,7 +5,6 @@
 //! is not mistaken for a new one.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
@@ -316,8 +315,5 @@ fn start(layout: &Layout, has_gateway: bool, is_wanted: bool) -> Result<()> {
         tell(&format!("To start what does not run yet: {line}"));
         return Ok(());
     }
-    let status = Command::new("systemctl").args(["enable", "--now"]).args(units).status();
-    let status = status.with_context(|| format!("cannot run `{line}`"))?;
-    ensure!(status.success(), "`{line}` has failed: `deploy check` may tell why");
-    Ok(())
+    directory::switch_units("enable", &units)
 }

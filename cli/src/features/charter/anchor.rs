@@ -63,7 +63,7 @@ pub async fn show(client: &Client, root: &Path, format: Format) -> Result<()> {
 }
 
 /// A machine that has only nodes has no `client.toml`.
-fn ca_file(root: &Path) -> Result<PathBuf> {
+pub fn ca_file(root: &Path) -> Result<PathBuf> {
     Ok(if Layout::new(root).client().exists() {
         in_use::tls_paths(root)?.ca
     } else {

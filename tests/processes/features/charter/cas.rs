@@ -340,7 +340,8 @@ fn nodes_that_know_only_their_own_ca_are_restored_from_a_backup() {
         }
     }
     cluster.stop();
-    vault.restore_over(&cluster, &id);
+    cluster.says(&format!("{} --yes", vault.recovery_line("backup", &id)), 0, &[]);
+    cluster.says("recovery done anchor", 1, &["lacks the new anchor"]);
     cluster.start(&[]);
     bravo.says("accounts open ann --currency GBP", 0, &[]);
     wait_until("the router's list is that of the restored charter", LIMIT, || {
@@ -353,5 +354,6 @@ fn nodes_that_know_only_their_own_ca_are_restored_from_a_backup() {
         member.says(&format!("charter anchor {present}"), 0, &[]);
     }
     wait_until_all_tell(&cluster, "anchor", &told["ledger"]);
+    cluster.says("recovery done anchor", 0, &["Done: anchor"]);
     wait_for_list(&cluster);
 }

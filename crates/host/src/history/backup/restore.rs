@@ -4,11 +4,13 @@
 //! snapshot. In that state the chain waits for its [epoch](crate::node::epoch). The data are built beside
 //! their place, and moved there once the whole backup is verified.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use serde::{Deserialize, Serialize};
 use tributary_files::PUBLIC_MODE;
 use tributary_ledger::Genesis;
+use tributary_ledger::proof::TopologyProof;
 use tributary_replica::store::StorageFault;
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_service::topology::stored::StoredTopology;
@@ -16,12 +18,38 @@ use tributary_transport::trust::Anchor;
 
 use super::new_data::{DataOwner, NewData};
 use super::replay::replay;
-use super::{Backup, BackupError, Manifest, Report, Start, at};
+use super::{Backup, BackupError, Manifest, Report, Start, aside, at, invalid};
 use crate::history::packs::PackSettings;
 use crate::node::cluster::chains_of;
 use crate::node::config::NodeConfig;
 use crate::observer::from_backup::{self, Draft};
 use crate::storage::Storage;
+
+/// What a machine must know of a backup, even if it has no node. None of it is secret.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Roots {
+    /// That of the backup's charter.
+    pub anchor: Option<String>,
+    pub topology: Option<TopologyProof>,
+    /// Whether an asset has a settlement agent.
+    pub has_wires: bool,
+}
+
+/// What a restore does if a node has data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OldData {
+    Refuse,
+    /// They move once the whole backup is verified.
+    SetAside,
+}
+
+#[derive(Debug)]
+pub struct Restoration {
+    pub report: Report,
+    pub roots: Roots,
+    /// The folders with old data.
+    pub aside: Vec<PathBuf>,
+}
 
 /// As [`restore_from`] the checkpoints.
 ///
@@ -48,17 +76,32 @@ pub fn restore_from(
     nodes: &[NodeConfig],
     start: Start,
 ) -> Result<Report, BackupError> {
+    restore_over(backup, id, genesis, nodes, (start, OldData::Refuse)).map(|it| it.report)
+}
+
+/// As [`restore_from`], with a choice about old data. `nodes` may be empty.
+///
+/// # Errors
+/// [`BackupError`]. Old data are still in place then, unless the last step has failed.
+pub fn restore_over(
+    backup: &Backup,
+    id: &str,
+    genesis: &Genesis,
+    nodes: &[NodeConfig],
+    (start, old): (Start, OldData),
+) -> Result<Restoration, BackupError> {
     let manifest = backup.manifest()?;
     manifest.check_cluster(genesis)?;
     if manifest.id() != id {
         return Err(BackupError::OtherId { expected: id.to_owned(), found: manifest.id() });
     }
     for NodeConfig { data_dir, .. } in nodes {
-        if data_dir::has_data(data_dir)? {
+        if old == OldData::Refuse && data_dir::has_data(data_dir)? {
             return Err(DataDirError::Exists(data_dir.display().to_string()).into());
         }
     }
-    let storages = nodes.iter().map(begin_node).collect::<Result<Vec<_>, _>>()?;
+    let _locks = nodes.iter().map(aside::lock).collect::<Result<Vec<_>, _>>()?;
+    let storages = nodes.iter().map(|it| begin_node(&it.data_dir)).collect::<Result<Vec<_>, _>>()?;
     let ledger = manifest.topology.as_ref().map(|proof| &proof.topology);
     let new_data = |(node, storage): (&NodeConfig, &Storage)| NewData {
         database: storage.database.clone(),
@@ -66,12 +109,29 @@ pub fn restore_from(
         owner: DataOwner::Node(chains_of(node, ledger).into_iter().collect()),
     };
     let mut drafts: Vec<_> = nodes.iter().zip(&storages).map(new_data).collect();
-    let (report, anchor) = replay(backup, manifest, genesis, start, Some(&mut drafts))?;
-    nodes.iter().try_for_each(|node| restore_anchor(node, anchor))?;
-    nodes.iter().try_for_each(|node| restore_topology(node, &report.manifest, genesis))?;
+    let replayed = replay(backup, manifest, genesis, start, Some(&mut drafts));
     drop((drafts, storages));
-    nodes.iter().try_for_each(|node| finish_node(&node.data_dir, &report.manifest))?;
-    Ok(report)
+    let (report, roots) = replayed.inspect_err(|_| nodes.iter().for_each(free_disk))?;
+    nodes.iter().try_for_each(|node| roots.install(&node.tls.ca, &node.topology, genesis))?;
+    let mut moved = Vec::new();
+    for node in nodes {
+        if old == OldData::SetAside {
+            moved.extend(aside::move_all(node)?);
+        }
+        finish_node(&node.data_dir, &report.manifest)?;
+    }
+    Ok(Restoration { report, roots, aside: moved })
+}
+
+/// Removes a failed draft that lies beside old data. Any other stays, so that the node cannot start as
+/// a new one.
+fn free_disk(NodeConfig { data_dir, .. }: &NodeConfig) {
+    let draft = data_dir::restoring(data_dir);
+    if data_dir::check(data_dir).is_ok()
+        && let Err(error) = fs::remove_dir_all(&draft)
+    {
+        tracing::warn!("cannot remove {}: {error}", draft.display());
+    }
 }
 
 /// Prepares states and blocks that an observer takes in place of its own at its next start. The cluster
@@ -101,30 +161,29 @@ pub fn restore_observer(
     Ok(report)
 }
 
-/// The machine's own anchor may be of validators, an epoch or a charter that the backup lacks.
-fn restore_anchor(node: &NodeConfig, anchor: Option<Anchor>) -> Result<(), BackupError> {
-    let path = Anchor::path(&node.tls.ca);
-    match anchor {
-        Some(anchor) => anchor.write(&path).map_err(at(&path)),
-        None if path.exists() => fs::remove_file(&path).map_err(at(&path)),
-        None => Ok(()),
+impl Roots {
+    /// Replaces the anchor beside `ca` and the proof of the file `topology`. The machine's own may be
+    /// older than the backup's, or of validators, an epoch or a charter that the backup lacks.
+    ///
+    /// # Errors
+    /// [`BackupError`]. Invalid roots change nothing.
+    pub fn install(&self, ca: &Path, topology: &Path, genesis: &Genesis) -> Result<(), BackupError> {
+        if let Some(proof) = &self.topology {
+            proof.verify(genesis).map_err(invalid(genesis.hf_chain()))?;
+        }
+        let (path, anchor) = (Anchor::path(ca), self.anchor.as_deref().map(str::parse::<Anchor>));
+        match anchor.transpose().map_err(invalid(genesis.hf_chain()))? {
+            Some(anchor) => anchor.write(&path).map_err(at(&path))?,
+            None if path.exists() => fs::remove_file(&path).map_err(at(&path))?,
+            None => {}
+        }
+        let reset = StoredTopology::of(topology).reset(self.topology.as_ref(), genesis);
+        reset.map_err(io::Error::other).map_err(at(topology))
     }
 }
 
-/// The machine's own proof may be older than the backup's, or have validators that the backup lacks.
-fn restore_topology(
-    node: &NodeConfig,
-    manifest: &Manifest,
-    genesis: &Genesis,
-) -> Result<(), BackupError> {
-    let stored = StoredTopology::of(&node.topology);
-    let store =
-        |()| manifest.topology.iter().try_for_each(|proof| stored.store_beside(proof, genesis));
-    stored.remove().and_then(store).map_err(io::Error::other).map_err(at(&node.topology))
-}
-
-fn begin_node(config: &NodeConfig) -> Result<Storage, BackupError> {
-    let draft = data_dir::restoring(&config.data_dir);
+pub(super) fn begin_node(data_dir: &Path) -> Result<Storage, BackupError> {
+    let draft = data_dir::restoring(data_dir);
     if draft.try_exists().map_err(at(&draft))? {
         // What an interrupted restore has left may be damaged in any way.
         if let Err(fault @ StorageFault::InUse(_)) = Storage::open(&draft, 0) {
@@ -141,6 +200,7 @@ fn finish_node(data_dir: &Path, manifest: &Manifest) -> Result<(), BackupError> 
     let written = tributary_files::replace(&revocations, &manifest.revocations, PUBLIC_MODE);
     written.map_err(at(&revocations))?;
     data_dir::record_cluster(data_dir, &manifest.cluster)?;
+    data_dir::set_restored_from(&draft, Some(&manifest.id()))?;
     // The log is the last: without it a node does not start.
     for ((_, from), (_, to)) in data_dir::disks(&draft).iter().zip(data_dir::disks(data_dir)) {
         tributary_files::rename(from, &to).map_err(at(&to))?;

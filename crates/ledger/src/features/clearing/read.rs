@@ -136,6 +136,13 @@ impl ChainPosition {
 }
 
 impl Ledger {
+    /// Whether any asset has one. Only the HF chain knows.
+    #[must_use]
+    pub fn has_settlement_agent(&self) -> bool {
+        let house = self.clearing_house();
+        house.is_some_and(|house| house.schemes.rows().iter().any(|it| it.backing.agent().is_some()))
+    }
+
     /// `None` if only the HF chain can answer.
     #[must_use]
     pub fn read_clearing(&self, viewer: Viewer, query: &ClearingQuery) -> Option<ClearingAnswer> {
