@@ -40,7 +40,7 @@ use tracing_subscriber::EnvFilter;
 use accounts::merchants::MerchantsCommand;
 use accounts::{credit, merchants, names, registry, users};
 use admin::backup::BackupCommand;
-use admin::{backup, certificates, deploy, keys, machines, node, rules, run, shape, status, top};
+use admin::{backup, certificates, deploy, keys, machines, node, rules, run, shape, status, support, top};
 use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
 use audit::verify::ProofsCommand;
 use audit::{books, evidence, warehouse};
@@ -115,7 +115,7 @@ pub fn main() -> ExitCode {
 fn can_use_observer(command: &Command) -> bool {
     use UserCommand::{
         Api, ApiKeys, Backup, Cluster, Dealer, Demo, Deploy, Machines, Node, Quote, Rates, Status,
-        Top, Warehouse, Webhooks,
+        SupportBundle, Top, Warehouse, Webhooks,
     };
     let Command::User(command) = command else { return false };
     !matches!(
@@ -132,6 +132,7 @@ fn can_use_observer(command: &Command) -> bool {
             | Quote(_)
             | Rates(_)
             | Status(_)
+            | SupportBundle { .. }
             | Top { .. }
             | Warehouse(_)
             | Webhooks(_)
@@ -156,7 +157,7 @@ fn loadtest(cluster: Option<PathBuf>, load: tributary_loadtest::Load) -> ExitCod
 
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
     // These report by themselves which processes are out of reach.
-    let is_quiet = matches!(command, UserCommand::Status(_) | UserCommand::Node(_));
+    let is_quiet = matches!(command, UserCommand::Status(_) | UserCommand::SupportBundle { .. } | UserCommand::Node(_));
     let level = if is_quiet { "error" } else { "info,raft_engine=warn" };
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     tracing_subscriber::fmt()
@@ -189,6 +190,7 @@ async fn execute(cluster: Option<PathBuf>, format: Format, given: UserCommand) -
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Machines(it) => machines::run(&root(), it, format).await?,
         UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
+        UserCommand::SupportBundle { file } => support::run(&deploy::layout(cluster), file).await?,
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,

@@ -8,7 +8,9 @@
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use thiserror::Error;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::layer::{Context, SubscriberExt as _};
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, Layer};
 
 use crate::compat::old_metrics::add_old_names;
 
@@ -60,6 +62,20 @@ impl MetricsHandle {
     }
 }
 
+/// Tells a support bundle which warnings and errors were logged, without their values.
+struct LineCounter;
+
+impl<S: tracing::Subscriber> Layer<S> for LineCounter {
+    fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
+        let source = event.metadata();
+        if *source.level() <= tracing::Level::WARN {
+            let at = format!("{}:{}", source.target(), source.line().unwrap_or_default());
+            let level = source.level().as_str();
+            metrics::counter!("tributary_log_lines_total", "level" => level, "at" => at).increment(1);
+        }
+    }
+}
+
 /// Installs the logger. Call it once, before everything else.
 ///
 /// # Errors
@@ -74,8 +90,8 @@ pub fn install_logs() -> Result<(), TelemetryError> {
         .with_writer(std::io::stderr)
         .with_ansi(false);
     let installed = match logs_are_json()? {
-        true => logger.json().flatten_event(true).try_init(),
-        false => logger.with_target(false).try_init(),
+        true => logger.json().flatten_event(true).finish().with(LineCounter).try_init(),
+        false => logger.with_target(false).finish().with(LineCounter).try_init(),
     };
     installed.map_err(|error| TelemetryError::Installed(error.to_string()))?;
     let print_backtrace = std::panic::take_hook();
@@ -124,11 +140,13 @@ pub fn install_metrics() -> Result<MetricsHandle, TelemetryError> {
         TelemetryError::Installed(error.to_string())
     };
     let latencies = metrics_exporter_prometheus::Matcher::Suffix("_seconds".to_owned());
+    let help = "Warnings and errors in the log, by the module and line that wrote them.";
     PrometheusBuilder::new()
         .set_buckets(&COUNT_BUCKETS)
         .and_then(|builder| builder.set_buckets_for_metric(latencies, &LATENCY_BUCKETS_SECONDS))
         .and_then(PrometheusBuilder::install_recorder)
         .map(MetricsHandle)
+        .inspect(|_| describe_metrics(&[("tributary_log_lines_total", help)]))
         .map_err(installed)
 }
 
@@ -147,7 +165,12 @@ mod tests {
         let handle = install_metrics().unwrap();
         describe_metrics(&[("sample_latency_seconds", "A sample.")]);
         metrics::histogram!("sample_latency_seconds").record(0.004);
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(LineCounter), || {
+            tracing::info!("not counted");
+            tracing::warn!("counted");
+        });
         let text = handle.render();
+        assert!(text.contains("level=\"WARN\"") && !text.contains("INFO"), "{text}");
         assert!(text.contains("sample_latency_seconds_bucket{le=\"0.005\"} 1"), "{text}");
         assert!(text.contains("sample_latency_seconds_bucket{le=\"0.003\"} 0"), "{text}");
         assert!(text.contains("# HELP sample_latency_seconds A sample.\n"), "{text}");

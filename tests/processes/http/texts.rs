@@ -3,6 +3,7 @@
 mod books;
 mod outages;
 mod retention;
+mod support;
 
 use std::time::Duration;
 
@@ -76,6 +77,7 @@ fn a_payment_keeps_its_own_words_until_they_are_erased() {
     for path in [&format!("/v1/payments/{id}/texts"), "/v1/customers/ann/payment-texts"] {
         api.send("DELETE", path, &[], "").has_problem(403, "forbidden");
     }
+    support::a_bundle_has_no_secret_and_no_person(&api, &cluster, &id);
 }
 
 fn split(word: &str) -> Value {
