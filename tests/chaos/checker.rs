@@ -11,6 +11,7 @@
 //! | `home` | a payment is executed by the chain that had its payer at that time |
 //! | `time` | no new id is refused as expired, or as from the future unless a validator is away and the clock of another is behind |
 //! | `rights` | own reads, and those that old rules allow, are never denied; foreign reads, writes without a right and revoked certificates are never answered |
+//! | `status` | while a fault keeps a payer waiting, `tributary status` says that something fails |
 //! | `books` | the books of all chains balance |
 //! | `enough` | payments were acknowledged, reads answered, every right tested, and faults injected; in a long run, every possible kind |
 
@@ -45,7 +46,7 @@ type Rule = fn(&History) -> Vec<String>;
 /// Checks every rule.
 #[must_use]
 pub fn check(history: &History) -> Vec<Violation> {
-    let rules: [(&'static str, Rule); 11] = [
+    let rules: [(&'static str, Rule); 12] = [
         ("definite", definite),
         ("acknowledged", acknowledged),
         ("once", once),
@@ -55,6 +56,7 @@ pub fn check(history: &History) -> Vec<Violation> {
         ("home", home),
         ("time", block_time::check),
         ("rights", rights),
+        ("status", crate::diagnosis::check),
         ("books", |history| history.books.iter().cloned().collect()),
         ("enough", enough),
     ];

@@ -3,7 +3,7 @@
 use tributary_client::TimeMs;
 
 use super::*;
-use crate::history::{FaultCount, MerchantTotals, PayerTotals, Stay};
+use crate::history::{FaultCount, Look, MerchantTotals, PayerTotals, Stay};
 
 fn id(number: u8) -> PaymentId {
     PaymentId::new(TimeMs::new(1), [number; 10])
@@ -335,4 +335,21 @@ fn a_run_without_acknowledged_payments_or_reads_or_faults_is_found() {
 #[test]
 fn a_long_run_without_a_kind_of_fault_is_found() {
     assert_eq!(broken(|history| history.faults[1].is_due = true), ["enough"]);
+}
+
+#[test]
+fn a_status_that_misses_an_outage_is_found() {
+    let with = |subject: &str, has_error: bool, fault_ends: Micros, wait_ends: Micros| {
+        broken(|history| {
+            history.submissions[4].completed = wait_ends * 1_000_000;
+            history.disruptions.push(0..fault_ends * 1_000_000);
+            let subjects = vec![subject.to_owned()];
+            history.looks.push(Look { during: 6_000_000..7_000_000, has_error, subjects });
+        })
+    };
+    assert_eq!(with("state shard-1", false, 9, 9), ["status"]);
+    assert_eq!(with("state shard-1", true, 9, 9), [""; 0]);
+    assert_eq!(with("own router-1 failures", false, 9, 9), [""; 0]);
+    assert_eq!(with("state shard-1", false, 7, 9), [""; 0]);
+    assert_eq!(with("state shard-1", false, 9, 7), [""; 0]);
 }

@@ -2,6 +2,7 @@
 //! cluster.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use tributary_client::PaymentId;
@@ -204,6 +205,22 @@ pub struct FromFuture {
     pub completed: Micros,
 }
 
+/// One run of `tributary status`.
+#[derive(Debug, Clone)]
+pub struct Look {
+    pub during: Range<Micros>,
+    pub has_error: bool,
+    /// Of all findings.
+    pub subjects: Vec<String>,
+}
+
+impl Look {
+    /// `status` must know of an outage that began so long before it ran.
+    pub const BEFORE: Micros = 5_000_000;
+    /// An outage that ends within this time after it may have been over for the servers.
+    pub const AFTER: Micros = 1_000_000;
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct History {
     /// Those of one id are in the order in which they were made.
@@ -224,6 +241,10 @@ pub struct History {
     pub absences: Vec<Absence>,
     /// Those that no submission has as its answer: of checkouts, and under BFT, where they are not final.
     pub from_future: Vec<FromFuture>,
+    pub looks: Vec<Look>,
+    /// The times of complete cuts and lasting faults. Partial loss does not count: it can starve one
+    /// connection, which no server sees.
+    pub disruptions: Vec<Range<Micros>>,
 }
 
 impl History {
@@ -235,17 +256,30 @@ impl History {
         self.submissions.iter().filter(is_told).count()
     }
 
-    /// The longest time in which a payer sent requests, and none of them was committed.
-    pub fn longest_wait(&self) -> Duration {
-        let (mut waiting_since, mut longest) = (BTreeMap::new(), 0);
-        for one in &self.submissions {
+    /// The times in which a payer sent requests, and none of them was committed.
+    fn waits(&self) -> impl Iterator<Item = Range<Micros>> {
+        let mut waiting_since = BTreeMap::new();
+        self.submissions.iter().map(move |one| {
             let since = *waiting_since.entry(one.payer).or_insert(one.invoked);
-            longest = longest.max(one.completed - since);
             if matches!(one.answer, Answer::Committed(_)) {
                 waiting_since.remove(&one.payer);
             }
-        }
-        Duration::from_micros(longest)
+            since..one.completed
+        })
+    }
+
+    pub fn longest_wait(&self) -> Duration {
+        Duration::from_micros(self.waits().map(|it| it.end - it.start).max().unwrap_or_default())
+    }
+
+    /// The looks around which a fault lasted and a payer waited.
+    pub fn looks_in_outages(&self) -> impl Iterator<Item = &Look> {
+        self.looks.iter().filter(move |look| {
+            let covers = |it: &Range<Micros>| {
+                it.start + Look::BEFORE <= look.during.start && look.during.end + Look::AFTER <= it.end
+            };
+            self.disruptions.iter().any(covers) && self.waits().any(|it| covers(&it))
+        })
     }
 
     /// How many probes of a kind were answered, denied, and neither.

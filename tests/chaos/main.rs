@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! chaos [--minutes M | --seconds S] [--seed N] [--chains N] [--calm N] [--shortcuts] [--operator]
-//!       [--features] [--upgrade | --engine bft] [--stored DIR]
+//!       [--features] [--upgrade | --engine bft] [--stored DIR] [--lasting N]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
@@ -25,6 +25,7 @@ mod clocks;
 mod cluster;
 mod commands;
 mod cuts;
+mod diagnosis;
 mod disk;
 mod ending;
 mod faults;
@@ -60,6 +61,7 @@ use tributary_testnet::Engine;
 use checker::Violation;
 use cluster::Cluster;
 use commands::Commands;
+use diagnosis::Diagnosis;
 use faults::Fault;
 use features::Features;
 use history::{Answer, FaultCount, History, Right};
@@ -117,6 +119,9 @@ struct Arguments {
     /// Begin with a copy of this stopped local cluster, such as one of an earlier release
     #[arg(long, value_name = "DIR", conflicts_with_all = ["upgrade", "chains"])]
     stored: Option<PathBuf>,
+    /// Then inject at most so many faults that last, and cure each as `tributary status` says
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["operator", "features"])]
+    lasting: usize,
     /// The folder of the programs [default: that of this program]
     #[arg(long)]
     programs: Option<PathBuf>,
@@ -213,7 +218,10 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     };
     let is_over = AtomicBool::new(false);
     let mut nemesis = Nemesis::new(cluster, &log, seed, network, &is_over);
-    let faults = || run_for(arguments.length(), &mut nemesis, &is_over);
+    let faults = || {
+        run_for(arguments.length(), &mut nemesis, &is_over);
+        Diagnosis { cluster, log: &log }.cure_lasting(&nemesis, arguments.lasting)
+    };
     let (client, all) = ((&clients[0], runtime.handle()), (&parties, features.as_ref()));
     let work = operate(cluster, arguments, client, all, &log, faults)?;
     runtime.block_on(async { while tasks.join_next().await.is_some() {} });
@@ -261,7 +269,7 @@ fn operate(
     (client, runtime): (&Client, &Handle),
     (parties, features): (&Parties, Option<&Features<'_>>),
     log: &Log,
-    faults: impl FnOnce(),
+    faults: impl FnOnce() -> Result<()>,
 ) -> Result<Work> {
     let (length, mut random) = (arguments.length(), SmallRng::seed_from_u64(!arguments.seed));
     let [ordering, upgrading, commands, using] =
@@ -269,7 +277,7 @@ fn operate(
     let mut operator = Operator::new(ordering, (client.clone(), runtime.clone()), &parties.payers);
     let merchant = parties.merchants[0];
     let revocations = Revocations { commands, runtime: runtime.clone(), merchant, length };
-    let (recovered, operated, revoked, rounds) = std::thread::scope(|scope| {
+    let (cured, recovered, watched, operated, revoked, rounds) = std::thread::scope(|scope| {
         let operating = scope.spawn(|| {
             if arguments.upgrade {
                 operator.work.upgrade_commands = upgrade::run(upgrading, length)?;
@@ -278,11 +286,14 @@ fn operate(
         });
         let revoking = scope.spawn(|| revocations.run());
         let using = scope.spawn(|| features.map_or(Ok(0), |it| it.run(using, length)));
-        faults();
+        let watching = scope.spawn(|| Diagnosis { cluster, log }.watch());
+        let cured = faults();
         log.stop.store(true, Ordering::Relaxed);
-        (cluster.start(), operating.join(), revoking.join(), using.join())
+        (cured, cluster.start(), watching.join(), operating.join(), revoking.join(), using.join())
     });
+    cured.context("violated")?;
     recovered.context("the cluster does not recover from the faults")?;
+    watched.expect("a look at the status panicked").context("violated")?;
     operated.expect("the operator panicked").context("violated")?;
     let revoked = revoked.expect("a revocation panicked").context("violated")?;
     let rounds = rounds.expect("a round of features panicked").context("violated")?;
@@ -312,6 +323,9 @@ fn record(directory: &Path, history: &History, violations: &[Violation]) -> Resu
     }
     for absence in &history.absences {
         writeln!(file, "{absence:?}")?;
+    }
+    for look in &history.looks {
+        writeln!(file, "{look:?}")?;
     }
     for submission in &history.submissions {
         writeln!(file, "{submission:?}")?;
@@ -361,6 +375,8 @@ fn report(seed: u64, history: &History, nemesis: &Nemesis<'_>, took: Duration) {
     println!("refused: {}", answered(|answer| matches!(answer, Answer::Refused(_))));
     println!("from the future: {}", answered(|answer| matches!(answer, Answer::FromFuture(_))));
     println!("without an answer: {}", answered(|answer| matches!(answer, Answer::Unanswered(_))));
+    println!("looks: {}", history.looks.len());
+    println!("looks during outages: {}", history.looks_in_outages().count());
     println!("reads: {}", history.reads.len());
     for (right, name) in Right::ALL {
         let [answered, denied, unanswered] = history.replies(right);

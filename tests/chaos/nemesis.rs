@@ -240,6 +240,9 @@ impl<'a> Nemesis<'a> {
         self.note(fault, &format!("{}, for {milliseconds} ms", cut.shown()));
         let deadline = Instant::now() + Duration::from_millis(milliseconds);
         let (from, struck) = (self.log.now(), told(self.keep_cut(&cut, deadline)));
+        if struck && cut.thousandths == ALL_PACKETS {
+            self.log.history().disruptions.push(from..self.log.now());
+        }
         told(clear_loss_rules());
         self.record_absence(&self.parted(&cut), from, milliseconds >= CUT_LONG_MS.start);
         self.note("whole again", &cut.ones.join(" "));
@@ -303,7 +306,7 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Tells the checker that these processes may have been away until now.
-    fn record_absence(&self, names: &[String], from: Micros, ends_connections: bool) {
+    pub fn record_absence(&self, names: &[String], from: Micros, ends_connections: bool) {
         let (validators, until) = (self.cluster.validators(names), self.log.now());
         let absence = |validator| Absence { validator, from, until, ends_connections };
         self.log.history().absences.extend(validators.into_iter().map(absence));

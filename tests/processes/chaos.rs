@@ -21,7 +21,9 @@ const NETWORK_FAULTS: [&str; 4] = ["partition", "split", "loss", "slow network"]
 
 #[test]
 fn twenty_seconds_of_chaos_violate_no_rule_with_an_upgrade() {
-    let (shown, left_out) = run(&["--upgrade"]);
+    let (shown, left_out) = run(&["--upgrade", "--lasting", "2"]);
+    assert_eq!(value(&shown, "cured"), Some("2"), "{shown}");
+    assert!(value(&shown, "looks during outages").is_some_and(|it| it != "0"), "{shown}");
     assert!(value(&shown, "upgrade").is_some(), "{shown}");
     if needs::has("root, `unshare` and `tc` to drop packets", has_networks()) {
         assert_eq!(network_fault_count(&left_out), 0, "{shown}");

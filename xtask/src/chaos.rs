@@ -58,6 +58,10 @@ pub fn run(options: &Options) -> Result<()> {
         .args(options.engine.iter().flat_map(|engine| ["--engine", engine]))
         .args(options.operator.then_some("--operator"))
         .args(options.upgrade.then_some("--upgrade"));
+    // With these options, other commands start processes, and could cure a lasting fault first.
+    if !options.operator && !options.features {
+        chaos.args(["--lasting", &usize::MAX.to_string()]);
+    }
     match &options.stored {
         Some(directory) => chaos.arg("--stored").arg(std::path::absolute(directory)?),
         None => chaos.args(["--chains", &options.chains.to_string()]),
