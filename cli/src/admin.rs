@@ -13,4 +13,5 @@ pub(crate) mod rules;
 pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod status;
+pub(crate) mod support;
 pub(crate) mod top;

@@ -14,12 +14,12 @@ use crate::accounts::names::display::NamesCommand;
 use crate::accounts::registry::{AssetsCommand, InstitutionsCommand};
 use crate::accounts::users::AccountsCommand;
 use crate::admin::backup::BackupCommand;
-use crate::admin::recovery::RecoveryCommand;
 use crate::admin::certificates::CertificatesArguments;
 use crate::admin::deploy::DeployCommand;
 use crate::admin::keys::KeysCommand;
 use crate::admin::machines::MachinesCommand;
 use crate::admin::node::NodeCommand;
+use crate::admin::recovery::RecoveryCommand;
 use crate::admin::rules::RulesCommand;
 use crate::admin::run::Role;
 use crate::admin::shape::ShapeCommand;
@@ -278,6 +278,14 @@ pub enum UserCommand {
     /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
     /// does not commit, or a process is not ready or does not answer.
     Status(StatusArguments),
+    /// Write a file for support, without keys or personal data.
+    ///
+    /// It is a ZIP file with the cluster's status, and this machine's settings, metrics and logs.
+    /// Nothing is sent anywhere. --cluster is /etc/tributary by default.
+    SupportBundle {
+        /// The file to create. By default, its name has the time.
+        file: Option<PathBuf>,
+    },
     /// Watch the cluster's load and health live.
     Top {
         /// Print one screen, and end.

@@ -31,7 +31,8 @@ use crate::output::Format;
 use arguments::{ClusterCommand, UpArguments};
 use layout::{Layout, SUPERVISOR};
 use members::LocalMember;
-use processes::{POLL, READY_WAIT, is_supervised};
+pub use processes::is_supervised;
+use processes::{POLL, READY_WAIT};
 
 const STOP_WAIT: Duration = Duration::from_secs(60);
 /// After this time, `cluster up` says what it waits for.
@@ -49,6 +50,7 @@ pub async fn run(
         ClusterCommand::Up(it) => up(&required(it.dir.clone().or(cluster.clone())), &it).await,
         ClusterCommand::Status { dir } => status::print(&directory(dir), format).await,
         ClusterCommand::Down { dir } => down(&directory(dir)).await,
+        ClusterCommand::Restart { process, dir } => restart(&directory(dir), &process).await,
         ClusterCommand::Renew { processes, dir, days } => {
             let root = directory(dir);
             check_local(&root, LocalAction::Renew)?;
@@ -180,6 +182,39 @@ fn running(layout: &Layout) -> anyhow::Result<Vec<u32>> {
     let pids =
         names.filter_map(|name| processes::running(&layout.pid_file(&name), &layout.config(&name)));
     Ok(pids.collect())
+}
+
+/// Ends a process, and waits until the supervisor has started it again. It does not wait for
+/// readiness, which may depend on another process that hangs.
+async fn restart(root: &Path, name: &str) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Stop)?;
+    let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
+    let layout = Layout::new(&root);
+    let all = layout::processes(&Topology::load(&layout.topology())?);
+    let Some(process) = all.iter().find(|it| it.name == name) else {
+        bail!(crate::exit::WrongUsage(format!("there is no process {name:?}")));
+    };
+    if !is_supervised(&layout) {
+        bail!("no supervisor runs: `tributary cluster up` starts one");
+    }
+    let pid = || processes::running(&layout.pid_file(name), &layout.config(name));
+    let (old, began) = (pid(), Instant::now());
+    if let Some(old) = old {
+        processes::send(old, Signal::SIGTERM);
+        processes::send(old, Signal::SIGCONT);
+    }
+    while began.elapsed() < READY_WAIT {
+        let is_late = began.elapsed() > Duration::from_millis(supervisor::STOP_WAIT_MS);
+        let stopping = pid().filter(|it| Some(*it) == old);
+        if let Some(old) = stopping.filter(|_| is_late) {
+            processes::send(old, Signal::SIGKILL);
+        }
+        if stopping.is_none() && status::http_get(process.http, "healthz").await.is_ok() {
+            return Ok(());
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    bail!("{name} does not start: {}", status::last_line(&layout.log(name)))
 }
 
 /// Stops every process of a cluster, also without a supervisor.

@@ -51,6 +51,7 @@ pub const TOPICS: [Topic; 8] = [
             "deploy",
             "run",
             "top",
+            "support-bundle",
             "team",
             "certificates",
             "keys",

@@ -40,7 +40,10 @@ use tracing_subscriber::EnvFilter;
 use accounts::merchants::MerchantsCommand;
 use accounts::{credit, merchants, names, registry, users};
 use admin::backup::BackupCommand;
-use admin::{backup, certificates, deploy, keys, machines, node, rules, run, shape, status, support, top};
+use admin::recovery;
+use admin::{
+    backup, certificates, deploy, keys, machines, node, rules, run, shape, status, support, top,
+};
 use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
 use audit::verify::ProofsCommand;
 use audit::{books, evidence, warehouse};
@@ -131,6 +134,7 @@ fn can_use_observer(command: &Command) -> bool {
             | Node(_)
             | Quote(_)
             | Rates(_)
+            | UserCommand::Recovery(_)
             | Status(_)
             | SupportBundle { .. }
             | Top { .. }
@@ -157,7 +161,10 @@ fn loadtest(cluster: Option<PathBuf>, load: tributary_loadtest::Load) -> ExitCod
 
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
     // These report by themselves which processes are out of reach.
-    let is_quiet = matches!(command, UserCommand::Status(_) | UserCommand::SupportBundle { .. } | UserCommand::Node(_));
+    let is_quiet = matches!(
+        command,
+        UserCommand::Status(_) | UserCommand::SupportBundle { .. } | UserCommand::Node(_)
+    );
     let level = if is_quiet { "error" } else { "info,raft_engine=warn" };
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     tracing_subscriber::fmt()
@@ -193,6 +200,7 @@ async fn execute(cluster: Option<PathBuf>, format: Format, given: UserCommand) -
         UserCommand::SupportBundle { file } => support::run(&deploy::layout(cluster), file).await?,
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
+        UserCommand::Recovery(it) => recovery::run(deploy::layout(cluster), it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
         UserCommand::Webhooks(it) => webhooks::run(&root(), it, format).await?,
         UserCommand::ApiKeys(it) => api_keys::run(&root(), it, format).await?,

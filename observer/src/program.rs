@@ -10,12 +10,13 @@ use tributary_client::load_genesis;
 use tributary_host::observer::{Running, Setup};
 use tributary_objects::ObjectStore;
 use tributary_service::args::exit;
-use tributary_transport::topology::ask_once;
 use tributary_service::observe::Observer as Probes;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::{
-    ServiceArgs, Supervisor, Topology, data_dir, own_address, runtime, settings, telemetry, with_causes,
+    ServiceArgs, Supervisor, Topology, data_dir, own_address, runtime, settings, telemetry,
+    with_causes,
 };
+use tributary_transport::topology::ask_once;
 use tributary_transport::{Credentials, Role, UnixSockets};
 
 use crate::features::compliance::alerts;
@@ -38,7 +39,9 @@ fn run(arguments: &ServiceArgs) -> Result<()> {
     let credentials = Credentials::load(&tls.ca, &tls.certificate, &tls.key)?;
     let identity = credentials.identity();
     ensure!(identity.name == config.name, "the certificate is of {identity}, not {}", config.name);
-    if let (Some(file), None, false) = (&config.topology, config.listen.or(config.http), arguments.check) {
+    if let (Some(file), None, false) =
+        (&config.topology, config.listen.or(config.http), arguments.check)
+    {
         own_address::find(file, &config.name, &config.genesis, |genesis, others, known| {
             ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
         })?;

@@ -107,7 +107,7 @@ impl ChainClient {
         let deadline = Instant::now() + Duration::from_millis(ATTEMPT_MS_MAX + wait_ms);
         let reply = self.attempt(turn, Bytes::from(encode(request)), deadline).await;
         match reply.map_err(|last| AskError::Silent { chain: self.chain, last })? {
-            NodeReply::Error(error) => Err(AskError::Refused { chain: self.chain, error }),
+            NodeReply::Error(error) => Err(self.read_error(error)),
             reply => Ok(reply),
         }
     }

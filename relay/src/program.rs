@@ -4,10 +4,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use tributary_service::args::exit;
-use tributary_transport::topology::ask_once;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::{ServiceArgs, Supervisor, own_address, runtime, settings, telemetry};
+use tributary_transport::topology::ask_once;
 
 use crate::{LoadedConfig, Relay, RelayConfig, health};
 
@@ -23,9 +23,14 @@ fn run(arguments: &ServiceArgs) -> Result<(), Box<dyn std::error::Error>> {
     let config: RelayConfig = settings::load(arguments)?;
     if !arguments.check {
         let tls = &config.tls;
-        own_address::find(&config.topology, &config.name, &config.genesis, |genesis, others, known| {
-            ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
-        })?;
+        own_address::find(
+            &config.topology,
+            &config.name,
+            &config.genesis,
+            |genesis, others, known| {
+                ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
+            },
+        )?;
     }
     let loaded = LoadedConfig::load(config)?;
     if arguments.check {

@@ -8,12 +8,14 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use tributary_ledger::genesis::Genesis;
 use tributary_service::args::exit;
-use tributary_transport::topology::ask_once;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::with_causes;
-use tributary_service::{ServiceArgs, Supervisor, Topology, keys, own_address, runtime, settings, telemetry};
+use tributary_service::{
+    ServiceArgs, Supervisor, Topology, keys, own_address, runtime, settings, telemetry,
+};
+use tributary_transport::topology::ask_once;
 use tributary_transport::{Credentials, RevocationFile, UnixSockets};
 
 use crate::{LoadedConfig, Router, RouterSettings, metric};
@@ -30,9 +32,14 @@ fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
     let settings: RouterSettings = settings::load(arguments)?;
     if !arguments.check && settings.listen.or(settings.http).is_none() {
         let tls = &settings.tls;
-        own_address::find(&settings.topology, &settings.name, &settings.genesis, |genesis, others, known| {
-            ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
-        })?;
+        own_address::find(
+            &settings.topology,
+            &settings.name,
+            &settings.genesis,
+            |genesis, others, known| {
+                ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
+            },
+        )?;
     }
     let (config, http) = read_files(&settings)?;
     if arguments.check {
@@ -110,7 +117,10 @@ async fn serve(
     let router = Router::start_with(config, &supervisor)?;
     supervisor.task("trust list", async { Err::<(), _>(stored.run().await) });
     if settings.listen.or(settings.http).is_none() {
-        supervisor.task("address", own_address::watch(settings.topology.clone(), name.clone(), http.ip()));
+        supervisor.task(
+            "address",
+            own_address::watch(settings.topology.clone(), name.clone(), http.ip()),
+        );
     }
     let sources = Arc::new(router.status_sources());
     let details = Arc::clone(&sources);

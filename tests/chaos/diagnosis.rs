@@ -58,7 +58,8 @@ const LASTING: [(Lasting, &[&str], Option<Fault>); 8] = [
 /// most of the time there is one.
 pub fn check(history: &History) -> Vec<String> {
     let missed = history.looks_in_outages().filter(|look| {
-        !look.has_error && !look.subjects.iter().any(|it| it.starts_with("own ") || it == "front-end")
+        !look.has_error
+            && !look.subjects.iter().any(|it| it.starts_with("own ") || it == "front-end")
     });
     missed.map(|look| format!("a payer waited, and no finding says so: {look:?}")).collect()
 }
@@ -94,14 +95,22 @@ impl Diagnosis<'_> {
         Ok((look, findings.clone()))
     }
 
-    fn look_until<T>(&self, limit: Duration, wanted: impl Fn(&Look, &[Value]) -> Option<T>) -> Result<T> {
+    fn look_until<T>(
+        &self,
+        limit: Duration,
+        wanted: impl Fn(&Look, &[Value]) -> Option<T>,
+    ) -> Result<T> {
         let deadline = Instant::now() + limit;
         loop {
             let (look, findings) = self.look()?;
             if let Some(found) = wanted(&look, &findings) {
                 return Ok(found);
             }
-            ensure!(Instant::now() < deadline, "after {limit:?}, status finds {}", Value::from(findings));
+            ensure!(
+                Instant::now() < deadline,
+                "after {limit:?}, status finds {}",
+                Value::from(findings)
+            );
             sleep(POLL_PAUSE);
         }
     }
@@ -109,7 +118,8 @@ impl Diagnosis<'_> {
     /// Injects and cures at most `count` lasting faults, one after the other.
     pub fn cure_lasting(&self, nemesis: &Nemesis<'_>, count: usize) -> Result<()> {
         let (left_out, mut cured) = (nemesis.left_out(), 0);
-        let possible = LASTING.into_iter().filter(|row| row.2.is_none_or(|it| !left_out.contains(&it)));
+        let possible =
+            LASTING.into_iter().filter(|row| row.2.is_none_or(|it| !left_out.contains(&it)));
         for (fault, kinds, external) in possible.take(count) {
             for node in self.cluster.topology().nodes {
                 if data_dir::is_drained(&self.cluster.directory().join(&node.name).join("data"))? {
@@ -126,7 +136,9 @@ impl Diagnosis<'_> {
                 }
             }
             self.end(fault)?;
-            named.and_then(|it| self.wait_until_cured(&it)).with_context(|| format!("{fault:?}"))?;
+            named
+                .and_then(|it| self.wait_until_cured(&it))
+                .with_context(|| format!("{fault:?}"))?;
             nemesis.record_absence(&victims, from, true);
             cured += 1;
         }
@@ -146,7 +158,10 @@ impl Diagnosis<'_> {
         });
         ensure!(!victims.is_empty(), "the cluster has no process for {fault:?}");
         let send = |signal: Signal| -> Result<()> {
-            ensure!(victims.iter().all(|it| cluster.signal(it, signal)), "one of {victims:?} is gone");
+            ensure!(
+                victims.iter().all(|it| cluster.signal(it, signal)),
+                "one of {victims:?} is gone"
+            );
             Ok(())
         };
         match fault {
@@ -159,7 +174,10 @@ impl Diagnosis<'_> {
             Lasting::FullDisk => cluster.confined.as_deref().map_or(Ok(()), disk::fill)?,
             Lasting::Partition => {
                 let (ones, direction) = (victims.clone(), Direction::Both);
-                ActiveCut::new(cluster, &Cut { ones, others: None, direction, thousandths: ALL_PACKETS })?;
+                ActiveCut::new(
+                    cluster,
+                    &Cut { ones, others: None, direction, thousandths: ALL_PACKETS },
+                )?;
             }
             Lasting::WrongClock => cluster.set_clock(VICTIM, CLOCK_AHEAD_MS)?,
             Lasting::Damage => {
@@ -182,7 +200,13 @@ impl Diagnosis<'_> {
     }
 
     /// Waits for a finding about each victim, types its command if `has_cure`, and returns them.
-    fn follow_status(&self, fault: Lasting, victims: &[String], kinds: &[&str], has_cure: bool) -> Result<Vec<Value>> {
+    fn follow_status(
+        &self,
+        fault: Lasting,
+        victims: &[String],
+        kinds: &[&str],
+        has_cure: bool,
+    ) -> Result<Vec<Value>> {
         let (from, is_held) = (self.log.now(), fault == Lasting::FrozenQuorum);
         let names = |finding: &Value, victim: &str| {
             let mut words = subject(finding).split(' ');
@@ -194,7 +218,8 @@ impl Diagnosis<'_> {
             // One outage lasts long enough for `check` to judge a look.
             let is_ripe = look.during.start >= from + PAYER_WAITS_AFTER + Look::BEFORE
                 && look.subjects.iter().any(|it| it.starts_with("commits "));
-            let each = victims.iter().map(|victim| findings.iter().find(|it| names(it, victim)).cloned());
+            let each =
+                victims.iter().map(|victim| findings.iter().find(|it| names(it, victim)).cloned());
             each.collect::<Option<Vec<_>>>().filter(|_| is_ripe || !is_held)
         });
         let named = named.context("status does not name the fault and its cure")?;
@@ -233,5 +258,7 @@ fn subject(finding: &Value) -> &str {
 
 /// Its command, unless that only shows something.
 fn cure(finding: &Value) -> Option<&str> {
-    finding["command"].as_str().filter(|it| !it.ends_with(" status") && finding["cure"] != "read_log")
+    finding["command"]
+        .as_str()
+        .filter(|it| !it.ends_with(" status") && finding["cure"] != "read_log")
 }

@@ -276,7 +276,8 @@ impl History {
     pub fn looks_in_outages(&self) -> impl Iterator<Item = &Look> {
         self.looks.iter().filter(move |look| {
             let covers = |it: &Range<Micros>| {
-                it.start + Look::BEFORE <= look.during.start && look.during.end + Look::AFTER <= it.end
+                it.start + Look::BEFORE <= look.during.start
+                    && look.during.end + Look::AFTER <= it.end
             };
             self.disruptions.iter().any(covers) && self.waits().any(|it| covers(&it))
         })

@@ -3,6 +3,7 @@
 
 mod epochs;
 mod follow;
+mod recovery;
 mod salvage;
 
 use std::fs;
@@ -112,7 +113,7 @@ fn a_lost_cluster_comes_back_with_all_that_it_had_acknowledged_before_its_backup
     check_refusals(&cluster, &vault);
 
     let stolen = stolen.file_name().expect("a name").to_owned();
-    let cluster = vault.restore_elsewhere(cluster, &id);
+    recovery::recover_over_old_data(&cluster, &vault, &id);
     cluster.says("books", 0, &["3 chains balance"]);
     let proof = format!("{}/proof.json", cluster.dir());
     for id in [&early, &last] {
@@ -124,6 +125,7 @@ fn a_lost_cluster_comes_back_with_all_that_it_had_acknowledged_before_its_backup
     for (amount, id) in [("2.00", &last), ("4.00", &too_late)] {
         cluster.says(&format!("pay c1 m1 {amount} --id {id}"), 0, &["committed"]);
     }
+    recovery::finish_tasks(&cluster, &vault, &id);
     cluster.says("merchants --settled --no-loadtest", 0, &["m1 7.00 GBP"]);
     Holder::new(&cluster, cluster.path().join(stolen)).says("merchant m1", 1, &["is revoked"]);
     fs::copy(cluster.path().join("topology.toml"), vault.path("auditor/topology.toml"))

@@ -16,21 +16,23 @@ use serde_json::json;
 use tributary_client::{ClientConfig, load_genesis};
 use tributary_host::NodeConfig;
 use tributary_host::backup::{
-    self, Backup, BackupError, FollowOptions, Manifest, Repacked, Replayed, Report, Start,
+    self, Backup, BackupError, FollowOptions, Manifest, OldData, Repacked, Replayed, Report, Start,
 };
 use tributary_host::cluster::chains_of;
 use tributary_objects::{Location, LocationError};
 use tributary_observer::ObserverConfig;
-use tributary_service::Topology;
-use tributary_service::data_dir::DataDirError;
+use tributary_service::data_dir::{self, DataDirError};
 use tributary_service::keys::write_seed;
 use tributary_service::settings::load_from;
 use tributary_service::topology::stored::StoredTopology;
+use tributary_service::{Address, Topology};
 use tributary_transport::Role;
 use tributary_types::ChainId;
 
 use crate::admin::node::local_config;
 use crate::admin::owner::Owner;
+use crate::admin::recovery::record::note_plain_restore;
+use crate::admin::recovery::rehearse::{self, RehearseArguments};
 use crate::admin::status::topology;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
@@ -76,10 +78,13 @@ pub enum BackupCommand {
     },
     /// Store each chain's state in the backup, so that a restore begins there. It needs only the genesis.
     Checkpoint(Place),
+    /// Try a restore in a scratch directory. It contacts no node, and only reads the backup.
+    Rehearse(RehearseArguments),
     /// Make the data of this machine's nodes from a backup. For a chain that has lost most of its disks.
     ///
     /// Every node of the cluster must be restored, and payments after the backup are lost.
     /// Run it as root. It gives the data to the user who owns the nodes' keys.
+    /// `recovery start` does this and the steps around it.
     Restore {
         #[command(flatten)]
         place: Place,
@@ -112,10 +117,10 @@ pub enum BackupCommand {
 pub struct Place {
     /// The backup's directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=FILE.
     #[arg(value_parser = OsStringValueParser::new().try_map(parse_location))]
-    directory: Location,
+    pub(super) directory: Location,
     /// The file of `backup new-key`.
     #[arg(long = "key-file", alias = "key", value_name = "FILE")]
-    key: PathBuf,
+    pub(super) key: PathBuf,
 }
 
 #[derive(Debug, Args)]
@@ -171,11 +176,10 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
         }
         BackupCommand::Restore { place, id, from_genesis } => {
             let start = if *from_genesis { Start::Genesis } else { Start::Checkpoint };
-            let all = topology(layout, Topology::read)?.nodes;
-            let own = all.iter().filter_map(|node| local_config(layout, node).transpose());
-            let own = own.collect::<Result<Vec<_>>>()?;
+            let own = own_nodes(layout, &topology(layout, Topology::read)?)?;
             ensure!(!own.is_empty(), "{} has no node's configuration", layout.root().display());
-            let restored = backup::restore_from(&open(place)?, id, &genesis()?, &own, start);
+            let how = (start, OldData::Refuse);
+            let restored = backup::restore_over(&open(place)?, id, &genesis()?, &own, how);
             // Also after a failure: an interrupted run may have completed the data of a node.
             let handed_over = own.iter().try_for_each(hand_over);
             if let Err(BackupError::DataDir(exists @ DataDirError::Exists(_))) = &restored {
@@ -184,9 +188,13 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
                      stop the whole cluster and move the data directory of every node away"
                 );
             }
-            let report = restored?;
+            let restored = restored?;
+            note_plain_restore(layout, &restored);
             handed_over?;
-            (report, "is restored on this machine")
+            (restored.report, "is restored on this machine")
+        }
+        BackupCommand::Rehearse(it) => {
+            (rehearse::run(it, &genesis()?)?, "can be restored, and its books balance")
         }
         BackupCommand::RestoreObserver { place, config } => {
             (restore_observer(&open(place)?, config)?, "waits for the observer's next start")
@@ -201,11 +209,11 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
 }
 
 /// A path need not be valid text.
-fn parse_location(given: OsString) -> Result<Location, LocationError> {
+pub(super) fn parse_location(given: OsString) -> Result<Location, LocationError> {
     given.to_str().map_or_else(|| Ok(Location::Directory(given.clone().into())), str::parse)
 }
 
-fn open(place: &Place) -> Result<Backup> {
+pub(super) fn open(place: &Place) -> Result<Backup> {
     Backup::open_at(&place.directory, &place.key).map_err(|error| match &error {
         BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied => anyhow!(
             "{error}: run the command with plain `sudo`. A restore then gives the data to the user \
@@ -215,19 +223,28 @@ fn open(place: &Place) -> Result<Backup> {
     })
 }
 
+pub(super) fn own_nodes(layout: &Layout, all: &Topology<Address>) -> Result<Vec<NodeConfig>> {
+    all.nodes.iter().filter_map(|node| local_config(layout, node).transpose()).collect()
+}
+
 /// Root can read any key and backup, but a node must own its data. Its user is the owner of its
 /// signing keys, or else of the directory above its data.
-fn hand_over(node: &NodeConfig) -> Result<()> {
+pub(super) fn hand_over(node: &NodeConfig) -> Result<()> {
     let keys = node
         .replicas
         .iter()
         .map(|replica| replica.key.as_path())
         .chain(node.validator_seed.as_deref());
     let owner = keys.chain(node.data_dir.parent()).find_map(Owner::of);
-    owner.map_or(Ok(()), |owner| owner.give_if_roots(&node.data_dir))
+    // The directory itself may be the user's already.
+    let (root, [(_, database), (_, log)]) = (&node.data_dir, data_dir::disks(&node.data_dir));
+    let files = [root.join("cluster"), data_dir::revocations(root)];
+    let mut made =
+        files.into_iter().chain([database, log, data_dir::restoring(root), root.clone()]);
+    owner.map_or(Ok(()), |owner| made.try_for_each(|path| owner.give_if_roots(&path)))
 }
 
-fn restore_observer(backup: &Backup, config: &Path) -> Result<Report> {
+pub(super) fn restore_observer(backup: &Backup, config: &Path) -> Result<Report> {
     let config: ObserverConfig = load_from(config, std::env::vars(), &[])?;
     ensure!(config.topology.is_some(), "a member's observer has no blocks, and needs no backup");
     let (genesis, data_dir) = (load_genesis(&config.genesis)?, &config.data_dir);
@@ -263,12 +280,14 @@ fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {
     let config = auditor(layout)?;
     let nodes = newest_topology(layout, &config)?;
-    backup::take(backup, &config.genesis, &nodes, &config.credentials).map_err(|error| match error {
-        BackupError::Unavailable { .. } => {
-            anyhow!("{error}. If the chain has lost most of its disks, use `backup salvage`")
-        }
-        _ => error.into(),
-    })
+    backup::take(backup, &config.genesis, &nodes, &config.credentials).map_err(
+        |error| match error {
+            BackupError::Unavailable { .. } => {
+                anyhow!("{error}. If the chain has lost most of its disks, use `backup salvage`")
+            }
+            _ => error.into(),
+        },
+    )
 }
 
 fn forget(layout: &Layout) -> Result<()> {
@@ -313,7 +332,7 @@ fn auditor(layout: &Layout) -> Result<ClientConfig> {
     Ok(config)
 }
 
-fn print_tips(
+pub(super) fn print_tips(
     manifest: &Manifest,
     replayed: &BTreeMap<ChainId, Replayed>,
     format: Format,

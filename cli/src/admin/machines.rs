@@ -63,14 +63,12 @@ pub enum MachinesCommand {
     Publish(DryRun),
 }
 
-pub async fn run(
-    root: &Path,
-    command: MachinesCommand,
-    format: Format,
-) -> Result<()> {
+pub async fn run(root: &Path, command: MachinesCommand, format: Format) -> Result<()> {
     let client = match &command {
         MachinesCommand::SetAddress(it) if it.offline => return it.run_offline(root, format),
-        MachinesCommand::SetAddress(it) => it.connect(root).await.map_err(|error| it.advise(error))?,
+        MachinesCommand::SetAddress(it) => {
+            it.connect(root).await.map_err(|error| it.advise(error))?
+        }
         _ => connect(root).await?,
     };
     let mut listing = Listing::read(&client, root).await.map_err(|error| match &command {

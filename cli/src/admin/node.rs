@@ -71,7 +71,9 @@ struct Nodes<'a> {
 }
 
 pub async fn run(layout: &Layout, command: &NodeCommand, format: Format) -> Result<()> {
-    let (NodeCommand::Drain { target, .. } | NodeCommand::Rebuild { target, .. } | NodeCommand::Resume(target)) = command;
+    let (NodeCommand::Drain { target, .. }
+    | NodeCommand::Rebuild { target, .. }
+    | NodeCommand::Resume(target)) = command;
     let nodes = Nodes::find(layout, &target.name)?;
     let view = match command {
         NodeCommand::Drain { force, .. } => drain(&nodes, target, *force).await?,

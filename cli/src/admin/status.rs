@@ -5,6 +5,7 @@ mod cures;
 pub mod front_end;
 mod gateway;
 pub mod machine;
+mod recovery;
 mod tables;
 
 use std::path::Path;
@@ -105,6 +106,7 @@ pub async fn examine(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
         findings.extend(Box::pin(front_end::silence(layout)).await);
     }
     Box::pin(addresses::amend(layout, &view, &mut findings)).await?;
+    recovery::amend(layout, &mut findings);
     cures::complete(layout, &mut findings).await;
     findings.sort_by_key(|it| it.level);
     Ok((view, findings))

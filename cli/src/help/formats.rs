@@ -52,6 +52,7 @@ const EXCEPTIONS: [(&[Format], &[&str]); 4] = [
             "run",
             "sample",
             "sign",
+            "support-bundle",
             "team remove",
             "team role",
             "team unlock",

@@ -145,9 +145,11 @@ fn parse_url(text: &str) -> Result<AnyConnectOptions, String> {
                         special characters of the password written as %2F and so on";
     let hosts = text.split(['/', '?']).nth(2).and_then(|it| it.rsplit('@').next());
     if hosts.is_some_and(|it| it.contains(',')) || text.contains("target_session_attrs=") {
-        return Err("the URL can name only one host, without target_session_attrs: use an address \
+        return Err(
+            "the URL can name only one host, without target_session_attrs: use an address \
                     that follows the primary"
-            .to_owned());
+                .to_owned(),
+        );
     }
     let options: AnyConnectOptions = text.parse().map_err(|_| FORM)?;
     let url = &options.database_url;

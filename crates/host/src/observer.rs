@@ -102,9 +102,14 @@ pub enum ObserverError {
     #[error(transparent)]
     Packs(#[from] PacksError),
     #[error("data: {0}")]
-    Storage(#[from] StorageFault),
+    Storage(StorageFault),
     #[error(
-        "the saved state of chain {chain} cannot be used ({reason}): delete the folder `blocks` of \
+        "data: {0}. If a restart does not help, run `mv blocks blocks.damaged` in the data directory, \
+         and the observer executes all blocks again"
+    )]
+    Damaged(String),
+    #[error(
+        "the saved state of chain {chain} cannot be used ({reason}): run `mv blocks blocks.damaged` in \
          the data directory, and the observer executes all blocks again. `tributary backup \
          restore-observer` is quicker"
     )]
@@ -113,6 +118,15 @@ pub enum ObserverError {
     System(#[from] std::io::Error),
     #[error("the system: {0}")]
     Threads(#[from] rayon::ThreadPoolBuildError),
+}
+
+impl From<StorageFault> for ObserverError {
+    fn from(fault: StorageFault) -> Self {
+        match fault {
+            StorageFault::Corrupt { .. } => Self::Damaged(fault.to_string()),
+            fault => Self::Storage(fault),
+        }
+    }
 }
 
 /// A running observer.

@@ -47,8 +47,10 @@ pub enum LocationError {
         "a prefix has only letters, digits and -_.= between slashes, and no part begins with a dot"
     )]
     Prefix,
-    #[error("a bucket has the options endpoint, region, credentials, role, metadata and \
-         checksum=true|false, but not {0:?}")]
+    #[error(
+        "a bucket has the options endpoint, region, credentials, role, metadata and \
+         checksum=true|false, but not {0:?}"
+    )]
     Option(String),
     #[error("an endpoint is https://HOST or http://HOST, with or without a port")]
     Endpoint,

@@ -36,7 +36,8 @@ fn a_store_follows_new_credentials_and_outlasts_throttling() {
         std::fs::write(file.path(), keys).unwrap();
     };
     write("'old'");
-    let place = format!("s3://b?endpoint={url}&checksum=true&credentials={}", file.path().display());
+    let place =
+        format!("s3://b?endpoint={url}&checksum=true&credentials={}", file.path().display());
     let store = ObjectStore::open(&place.parse().unwrap()).unwrap();
     for (written, sent) in [("'old'", "token: old"), ("'new'", "token: new"), ("'", "token: new")] {
         write(written);

@@ -11,6 +11,8 @@
 //! data_dir/log/format         created at the first start, before the database
 //! data_dir/log/generation     a number that grows while the node runs; old data have a lower one
 //! data_dir/log/outdated       exists if a peer has seen a higher number; names that peer
+//! data_dir/log/restored       the id of the backup from which the data were made
+//! data_dir/set-aside-T/       the data that `tributary recovery start` has replaced
 //! data_dir/peers              the generations of the other nodes
 //! data_dir/backups.json       when each backup last completed a run
 //! data_dir/cluster            hash of the genesis, once it is confirmed
@@ -42,6 +44,7 @@ const LOG_MADE: &str = "made";
 const LOG_FORMAT: &str = "format";
 const GENERATION: &str = "log/generation";
 const OUTDATED: &str = "log/outdated";
+const RESTORED: &str = "log/restored";
 const DRAINED: &str = "drained";
 const EVIDENCE: &str = "evidence";
 const PEERS: &str = "peers";
@@ -70,7 +73,9 @@ pub enum DataDirError {
          `--create-data replacement` for a node that has lost its data"
     )]
     Missing(String),
-    #[error("the restore of {0} is not complete: repeat `tributary backup restore`")]
+    #[error(
+        "the restore of {0} is not complete: repeat `tributary backup restore` or `recovery start`"
+    )]
     Restoring(String),
     /// Existing data is never overwritten.
     #[error("{0} already has data")]
@@ -156,6 +161,28 @@ pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
 #[must_use]
 pub fn restoring(data_dir: &Path) -> PathBuf {
     data_dir.join(RESTORING)
+}
+
+/// The id of the backup from which a restore has made these data.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn restored_from(data_dir: &Path) -> Result<Option<String>, DataDirError> {
+    Ok(read(&data_dir.join(RESTORED))?.map(|id| id.trim().to_owned()))
+}
+
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn set_restored_from(data_dir: &Path, id: Option<&str>) -> Result<(), DataDirError> {
+    let file = data_dir.join(RESTORED);
+    match id {
+        Some(id) => replace(&file, &format!("{id}\n")),
+        None if exists(&file)? => {
+            fs::remove_file(&file).map_err(at(&file))?;
+            sync(&data_dir.join(LOG))
+        }
+        None => Ok(()),
+    }
 }
 
 fn check_not_restoring(data_dir: &Path) -> Result<(), DataDirError> {

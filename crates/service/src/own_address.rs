@@ -61,7 +61,9 @@ pub fn find(
         others.nodes.retain(|it| machine_of_name(&it.name) != machine);
         let Some(proof) = ask(&genesis, &others, stored.newest().as_ref())? else { return Ok(()) };
         let former = match is_first && proof.topology.serial > 1 {
-            true => missed_move(Topology::read_file(topology_file)?, &proof.topology, machine, is_here),
+            true => {
+                missed_move(Topology::read_file(topology_file)?, &proof.topology, machine, is_here)
+            }
             false => Vec::new(),
         };
         Ok(stored.store_with(&proof, &genesis, former)?)
@@ -99,7 +101,11 @@ fn missed_move(
 ///
 /// # Errors
 /// [`OwnAddressError::Moved`], so that the process ends and its supervisor starts it again.
-pub async fn watch(topology_file: PathBuf, own: String, listening: IpAddr) -> Result<(), OwnAddressError> {
+pub async fn watch(
+    topology_file: PathBuf,
+    own: String,
+    listening: IpAddr,
+) -> Result<(), OwnAddressError> {
     if listening.is_unspecified() {
         return Ok(());
     }

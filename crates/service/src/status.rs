@@ -47,6 +47,12 @@ pub struct ProcessStatus {
     /// The serial of the ledger's topology that it uses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topology_serial: Option<u64>,
+    /// Where its files contradict that topology.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<crate::topology::addresses::Override>,
+    /// Of a node: the id of the backup from which its chains were last restored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restored_from: Option<String>,
     /// Says whose lists it believes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub anchor: Option<String>,

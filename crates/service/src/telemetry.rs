@@ -71,7 +71,8 @@ impl<S: tracing::Subscriber> Layer<S> for LineCounter {
         if *source.level() <= tracing::Level::WARN {
             let at = format!("{}:{}", source.target(), source.line().unwrap_or_default());
             let level = source.level().as_str();
-            metrics::counter!("tributary_log_lines_total", "level" => level, "at" => at).increment(1);
+            metrics::counter!("tributary_log_lines_total", "level" => level, "at" => at)
+                .increment(1);
         }
     }
 }

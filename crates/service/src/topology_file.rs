@@ -90,7 +90,20 @@ impl TopologyFile {
         let (seen, last_good, stamp, proof, merged, unstored, refusal) = Default::default();
         let (stored, resolver) = (StoredTopology::of(&path), Resolver::new());
         let (local, unstored_moves) = Default::default();
-        Self { path, seen, last_good, stored, stamp, local, unstored_moves, proof, merged, unstored, refusal, resolver }
+        Self {
+            path,
+            seen,
+            last_good,
+            stored,
+            stamp,
+            local,
+            unstored_moves,
+            proof,
+            merged,
+            unstored,
+            refusal,
+            resolver,
+        }
     }
 
     /// The topology at the first call, and whenever a file or an address has changed. A bad file is
@@ -111,7 +124,8 @@ impl TopologyFile {
             let topology = self.merged.map(|_, address| self.resolver.resolve(address));
             let overrides = ledger.map(|it| self.local.overrides(&self.path, &self.merged, it));
             let overrides = overrides.into_iter().flatten().take(OVERRIDES_MAX).collect();
-            let now = InUse { serial: ledger.map(|it| it.serial), topology: topology.clone(), overrides };
+            let now =
+                InUse { serial: ledger.map(|it| it.serial), topology: topology.clone(), overrides };
             *IN_USE.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(now));
             topology
         })

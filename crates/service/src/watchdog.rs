@@ -65,7 +65,8 @@ mod tests {
     async fn the_watchdog_is_armed_and_fed() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("notify");
-        let (systemd, name) = (tokio::net::UnixDatagram::bind(&path).unwrap(), path.to_str().unwrap());
+        let (systemd, name) =
+            (tokio::net::UnixDatagram::bind(&path).unwrap(), path.to_str().unwrap());
         spawn(name, "soon").unwrap_err();
         spawn(name, "0").unwrap();
         spawn(name, "1").unwrap();

@@ -67,7 +67,12 @@ impl Checkpoints {
     ///
     /// # Errors
     /// [`StorageFault`], but not for pages that a later checkpoint has replaced.
-    pub fn check(&self, chain: ChainId, rest: &mut Vec<PagePlace>, bytes: usize) -> Result<usize, StorageFault> {
+    pub fn check(
+        &self,
+        chain: ChainId,
+        rest: &mut Vec<PagePlace>,
+        bytes: usize,
+    ) -> Result<usize, StorageFault> {
         let (mut first, mut read) = (rest.len(), 0);
         while first > 0 && read < bytes {
             first -= 1;
@@ -76,7 +81,8 @@ impl Checkpoints {
         if let Err(fault) = self.files.read_each(chain, rest[first..].iter().copied(), drop) {
             let live = self.saved(chain)?.map(|(_, table)| table.pages).unwrap_or_default();
             let is_live = |place: &PagePlace| {
-                live.binary_search_by_key(&place.key, |it| it.key).is_ok_and(|at| live[at] == *place)
+                live.binary_search_by_key(&place.key, |it| it.key)
+                    .is_ok_and(|at| live[at] == *place)
             };
             if rest[first..].iter().all(is_live) {
                 return Err(fault);

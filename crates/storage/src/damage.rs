@@ -79,7 +79,11 @@ impl Database {
     /// # Errors
     /// [`StorageFault::Corrupt`] for damage; [`StorageFault::Unavailable`] if the block has moved to a
     /// disk that is not mounted.
-    pub fn check_block(&self, chain: ChainId, height: BlockHeight) -> Result<Option<usize>, StorageFault> {
+    pub fn check_block(
+        &self,
+        chain: ChainId,
+        height: BlockHeight,
+    ) -> Result<Option<usize>, StorageFault> {
         let (blocks, key) = (self.blocks(), height_key(chain, height));
         let certificate = self.get(Family::Certificates, &key, |_| Ok(()));
         certificate.and(blocks.header(chain, height)).inspect_err(|it| self.note_if_corrupt(it))?;

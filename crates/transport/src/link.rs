@@ -22,7 +22,10 @@ use crate::dialler::Dialler;
 use crate::endpoint::Endpoint;
 use crate::frame::{Frame, FrameKind, too_long};
 use crate::identity::{Expected, RoleKind};
-use crate::limits::{CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, SILENCE_LOOK_INTERVAL, SILENCE_WAIT, WRITE_BYTES_MAX};
+use crate::limits::{
+    CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, SILENCE_LOOK_INTERVAL, SILENCE_WAIT,
+    WRITE_BYTES_MAX,
+};
 use crate::outage::Outage;
 use crate::protocol::Protocol;
 use crate::queue::{FrameSender, NotQueued};

@@ -142,7 +142,9 @@ pub fn ask_once<'a>(
         let asked = nodes.map(|(name, address, _)| links.to(name, address)).collect();
         let found = newest(asked, credentials.trust(), genesis, known).await;
         endpoint.close().await;
-        (found.answers > 0).then_some(found.proof).ok_or_else(|| io::Error::other("no node answers"))
+        (found.answers > 0)
+            .then_some(found.proof)
+            .ok_or_else(|| io::Error::other("no node answers"))
     })
 }
 

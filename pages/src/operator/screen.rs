@@ -93,14 +93,12 @@ const fn tone(level: Level) -> Tone {
 
 fn advice(finding: &Finding) -> Cell {
     // A process's name keeps its small letter.
-    let is_name = finding.subject.starts_with("own ") || finding.text.starts_with(finding.subject.rsplit(' ').next().unwrap_or_default());
+    let is_name = finding.subject.starts_with("own ")
+        || finding.text.starts_with(finding.subject.rsplit(' ').next().unwrap_or_default());
     let text = if is_name { finding.text.clone() } else { capital(&finding.text) };
     let command = finding.command.as_deref().or(finding.cure.map(|_| "tributary status"));
     let shown = html! { span.prose { (text) @if let Some(command) = command { " " (cell::command(command)) } } };
-    Cell::new(
-        command.iter().fold(text, |text, command| format!("{text} `{command}`")),
-        shown,
-    )
+    Cell::new(command.iter().fold(text, |text, command| format!("{text} `{command}`")), shown)
 }
 
 fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {

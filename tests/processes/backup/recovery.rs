@@ -62,6 +62,10 @@ pub fn finish_tasks(cluster: &Cluster, vault: &Vault, id: &str) {
     cluster.says(&vault.recovery_line("backup", id), 0, &["already restored"]);
     cluster.says("status --wait 60", 0, &["recovery done orders"]);
     cluster.says("recovery done traffic security", 1, &["first finish orders, payments"]);
-    cluster.says("recovery done traffic orders payments withdrawals notices backup", 0, &["No task"]);
+    cluster.says(
+        "recovery done traffic orders payments withdrawals notices backup",
+        0,
+        &["No task"],
+    );
     assert!(!text(&cluster.run_raw(&["status"]).stdout).contains("recovery done"));
 }

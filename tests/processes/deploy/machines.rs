@@ -143,11 +143,19 @@ fn replace_a_dead_one(machines: &mut Machines) {
     );
     // Echo takes bravo's address.
     let listed = machines.list();
-    let host = listed.split_once("bravo shard-node ").and_then(|it| it.1.split_once(':')).expect("listed").0;
+    let host = listed
+        .split_once("bravo shard-node ")
+        .and_then(|it| it.1.split_once(':'))
+        .expect("listed")
+        .0;
     machines.on("bravo").run("ip address flush dev eth0");
     machines.renumber("echo", "10.20.2.10");
     machines.follow("## Replace a machine", 0..1);
-    machines.on("echo").says(&format!("sudo tributary deploy init echo --address {host} --join"), 0, "");
+    machines.on("echo").says(
+        &format!("sudo tributary deploy init echo --address {host} --join"),
+        0,
+        "",
+    );
     machines.on("alpha").says("sudo tributary deploy admit echo.json", 1, "the same address");
     let said = machines.follow("## Replace a machine", 2..5);
     assert!(
@@ -279,7 +287,8 @@ fn change_addresses(machines: &mut Machines) {
     }
     machines.on("charlie").says(START, 0, "");
     let alpha = machines.on("alpha");
-    let said = alpha.says("sudo tributary status || true", 0, "addresses.toml on alpha has charlie");
+    let said =
+        alpha.says("sudo tributary status || true", 0, "addresses.toml on alpha has charlie");
     assert!(said.contains("tributary machines publish"), "{said}");
     alpha.says("sudo tributary machines publish", 0, "10.20.3.11:7001");
     machines.check();
@@ -294,7 +303,9 @@ fn change_addresses(machines: &mut Machines) {
     // A process that runs ends, and systemd would start it again.
     machines.on("charlie").run("ip address add 10.20.3.13/16 dev eth0");
     machines.on("alpha").says(&set("10.20.3.13"), 0, "");
-    machines.on("charlie").wait_for("it ends", "grep 'has moved to 10.20.3.13' charlie-shard-node.log");
+    machines
+        .on("charlie")
+        .wait_for("it ends", "grep 'has moved to 10.20.3.13' charlie-shard-node.log");
     machines.on("charlie").stop();
     machines.on("charlie").says(START, 0, "");
     machines.on("alpha").wait_for("all find charlie again", is_well);

@@ -68,7 +68,8 @@ fn of_nodes(layout: &Layout, sources: &Sources) -> Result<Vec<Credentials>> {
     for node in &topology(layout, Topology::read)?.nodes {
         nodes.extend(local_config(layout, node)?);
     }
-    let loaded = nodes.iter().map(|it| Credentials::load(&it.tls.ca, &it.tls.certificate, &it.tls.key));
+    let loaded =
+        nodes.iter().map(|it| Credentials::load(&it.tls.ca, &it.tls.certificate, &it.tls.key));
     Ok(loaded.collect::<Result<_, _>>()?)
 }
 
@@ -78,8 +79,8 @@ pub fn next_step(place: &Place, id: &str) -> String {
         Location::Directory(path) => path.to_string_lossy(),
         _ => "BUCKET".into(),
     };
-    let [directory, key] =
-        [directory, place.key.to_string_lossy()].map(|it| shlex::try_quote(&it).unwrap_or_default().into_owned());
+    let [directory, key] = [directory, place.key.to_string_lossy()]
+        .map(|it| shlex::try_quote(&it).unwrap_or_default().into_owned());
     format!(
         "is valid, and its books balance. On every machine, run `sudo tributary recovery start {directory} \
          --key-file {key} --id {id}`"

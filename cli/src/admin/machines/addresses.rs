@@ -56,9 +56,15 @@ impl SetAddress {
 
     pub fn run_offline(&self, root: &Path, format: Format) -> Result<()> {
         let (Self { machine, address, .. }, mut all) = (self, hosts(root)?);
-        ensure!(Kind::of(Layout::of_whole(root).root()) != Kind::Local, "a local cluster is one machine");
+        ensure!(
+            Kind::of(Layout::of_whole(root).root()) != Kind::Local,
+            "a local cluster is one machine"
+        );
         let names = Vec::from_iter(all.keys().cloned()).join(", ");
-        ensure!(all.remove(machine).is_some(), "there is no machine {machine}. The machines: {names}");
+        ensure!(
+            all.remove(machine).is_some(),
+            "there is no machine {machine}. The machines: {names}"
+        );
         check_reachable(&self.wanted())?;
         // No error, so that two machines can swap their addresses.
         if let Some((other, _)) = all.iter().find(|it| it.1 == address) {
@@ -274,7 +280,10 @@ pub async fn let_replace(
     let Some(replacement) = new.iter().find(shares) else { return Ok(()) };
     let view = look_at_processes(listing.root).await?;
     let runs = |it: &ProcessView| machine_of_name(&it.name) == old && it.state != State::NoAnswer;
-    ensure!(!view.processes.iter().any(runs), "{old} still runs at that address: switch it off first");
+    ensure!(
+        !view.processes.iter().any(runs),
+        "{old} still runs at that address: switch it off first"
+    );
     listing.may_share.push([old, machine_of(replacement)].map(str::to_owned));
     Ok(())
 }

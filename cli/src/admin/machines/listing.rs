@@ -97,7 +97,8 @@ impl<'a> Listing<'a> {
     /// `local` counts only for the processes that the ledger lacks.
     pub async fn present_with(&self, local: &LocalAddresses) -> Result<Vec<ListedProcess>> {
         let ledger = self.ledger();
-        let merged = local.merge(Topology::read_file(&Layout::new(self.root).topology())?, Some(&ledger));
+        let merged =
+            local.merge(Topology::read_file(&Layout::new(self.root).topology())?, Some(&ledger));
         let mut processes = ledger.processes.clone();
         let unlisted = entries_of(&merged, &self.client.institutions().await?)?.into_iter();
         processes.extend(unlisted.filter(|it| ledger.process(it.name.as_str()).is_none()));
@@ -334,7 +335,11 @@ fn news_of(new: &ListedProcess, old: Option<&ListedProcess>) -> Option<ListedPro
 }
 
 /// The ledger does not check this, because one member could then take the address of another's next machine.
-fn check_addresses(processes: &[ListedProcess], now: &LedgerTopology, may_share: &[[String; 2]]) -> Result<()> {
+fn check_addresses(
+    processes: &[ListedProcess],
+    now: &LedgerTopology,
+    may_share: &[[String; 2]],
+) -> Result<()> {
     let addresses =
         |it: &ListedProcess| it.address.iter().chain([&it.http]).cloned().collect::<Vec<_>>();
     let is_changed = |new: &&ListedProcess| {

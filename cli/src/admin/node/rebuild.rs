@@ -43,7 +43,9 @@ pub(super) async fn run(nodes: &Nodes<'_>, target: &Target, force: bool) -> Resu
     }
     let (view, unready) = nodes.wait(target.timeout, |it| nodes.unready(it)).await?;
     if let Some(unready) = unready {
-        bail!("{unready}. A rebuild goes on by itself. To wait, repeat this command without --force");
+        bail!(
+            "{unready}. A rebuild goes on by itself. To wait, repeat this command without --force"
+        );
     }
     tell(&format!("{} is ready. `tributary status` says when old data can go.", target.name));
     Ok(view)
@@ -57,7 +59,10 @@ async fn replace(nodes: &Nodes<'_>, timeout: Duration) -> Result<()> {
         bail!("{obstacle}. Nothing was changed");
     }
     for process in nodes.processes(&view).filter(|it| it.state == State::NoAnswer) {
-        tell(&format!("{} does not answer. Start it now, unless it restarts by itself.", process.name));
+        tell(&format!(
+            "{} does not answer. Start it now, unless it restarts by itself.",
+            process.name
+        ));
     }
     let mut requested = Vec::new();
     for (name, directory) in &nodes.found {
@@ -76,7 +81,9 @@ async fn replace(nodes: &Nodes<'_>, timeout: Duration) -> Result<()> {
         found.map(|(name, ..)| format!("{name} has not taken the request"))
     };
     if let (_, Some(pending)) = nodes.wait(timeout.min(rebuild::REQUEST_LIFE), pending).await? {
-        bail!("{pending}. Start it, or upgrade it if it runs release 0.3 or earlier. Then try again");
+        bail!(
+            "{pending}. Start it, or upgrade it if it runs release 0.3 or earlier. Then try again"
+        );
     }
     tell("The old data are set aside, and the peers' are being fetched. Stop no other machine.");
     Ok(())

@@ -39,7 +39,13 @@ pub fn seen(view: &ClusterView, id: &str) -> Vec<SeenProcess> {
     view.active_processes().map(see).collect()
 }
 
-pub fn wait(root: &Path, id: &str, has_node: bool, despite: &[String], limit: Duration) -> Result<()> {
+pub fn wait(
+    root: &Path,
+    id: &str,
+    has_node: bool,
+    despite: &[String],
+    limit: Duration,
+) -> Result<()> {
     let (began, mut told) = (Instant::now(), String::new());
     loop {
         let all = seen(&block_on(look_at_processes(root))?, id);
@@ -90,7 +96,11 @@ mod tests {
             ("old new router", false, "old", ""),
         ] {
             let all: Vec<_> = names.split(' ').map(process).collect();
-            assert_eq!(awaited(&all, has_node, &[despite.to_owned()]).join(" "), expected, "{names}");
+            assert_eq!(
+                awaited(&all, has_node, &[despite.to_owned()]).join(" "),
+                expected,
+                "{names}"
+            );
         }
     }
 }

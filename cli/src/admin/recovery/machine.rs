@@ -46,7 +46,8 @@ pub fn gateway_unit(layout: &Layout) -> Option<String> {
 }
 
 pub fn backup_unit(layout: &Layout) -> Option<String> {
-    (is_installed(layout) && Path::new(BACKUP_AUDITOR).exists()).then(|| "tributary-backup".to_owned())
+    (is_installed(layout) && Path::new(BACKUP_AUDITOR).exists())
+        .then(|| "tributary-backup".to_owned())
 }
 
 fn unit(layout: &Layout, role: &str) -> Option<String> {
@@ -85,7 +86,8 @@ pub fn moved_hosts(
     let listed = || ledger.into_iter().flat_map(|it| &it.processes);
     let mut hosts = addresses::hosts(layout.root())?;
     for (name, _) in given {
-        let is_known = hosts.contains_key(name) || listed().any(|it| machine_of(it) == name.as_str());
+        let is_known =
+            hosts.contains_key(name) || listed().any(|it| machine_of(it) == name.as_str());
         ensure!(is_known, "there is no machine {name}: see --address");
     }
     let own = StoredTopology::of(&layout.topology()).newest().map(|it| it.topology.serial);
@@ -152,7 +154,8 @@ fn directories(layout: &Layout) -> Result<Vec<PathBuf>> {
 fn remove_all(folder: &Path, extension: &str) -> Result<()> {
     for file in entries(folder)? {
         if file.extension().is_some_and(|it| it == extension) {
-            let removed = fs::remove_file(&file).and_then(|()| tributary_files::sync_directory(folder));
+            let removed =
+                fs::remove_file(&file).and_then(|()| tributary_files::sync_directory(folder));
             removed.with_context(|| format!("cannot remove {}", file.display()))?;
         }
     }

@@ -37,7 +37,9 @@ pub fn run(arguments: &RehearseArguments, genesis: &Genesis) -> Result<Report> {
         tell("The database's backup is readable.");
     }
     let (seconds, megabytes) = (began.elapsed().as_secs_f64(), size(into)?.div_ceil(1_000_000));
-    tell(&format!("It took {seconds:.1} s and {megabytes} MB. Not tried: keys, certificates, archive."));
+    tell(&format!(
+        "It took {seconds:.1} s and {megabytes} MB. Not tried: keys, certificates, archive."
+    ));
     if let Some(newest) = report.manifest.tips.values().map(|it| it.header.time.get()).max() {
         let minutes = wall_clock().get().saturating_sub(newest) / 60_000;
         tell(&format!("The backup's newest block is {minutes} min old."));

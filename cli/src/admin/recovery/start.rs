@@ -108,7 +108,10 @@ pub fn run(layout: &Layout, arguments: &StartArguments, format: Format) -> Resul
     }
     let ledger = topology.as_ref().map(|it| &it.topology);
     let nodes = machine::nodes(layout, ledger)?;
-    ensure!(backup.is_some() || nodes.is_empty(), "a machine with a node needs the backup, not --like");
+    ensure!(
+        backup.is_some() || nodes.is_empty(),
+        "a machine with a node needs the backup, not --like"
+    );
     let (_lock, id) = (record::lock(layout)?, arguments.id.clone().unwrap_or_else(|| record.id()));
     let mut recovery = Recovery { layout, arguments, genesis, backup, nodes, record };
     let is_same = |earlier: &Record| earlier.id() == id && !arguments.again;
@@ -154,7 +157,10 @@ fn source(arguments: &StartArguments, format: Format) -> Result<Option<Source>> 
     print_tips(&manifest, &BTreeMap::new(), format)?;
     if arguments.id.is_none() {
         let typed = Vec::from_iter(std::env::args_os().skip(1).map(quoted)).join(" ");
-        bail!("nothing was changed. On every machine, run: tributary {typed} --id {}", manifest.id());
+        bail!(
+            "nothing was changed. On every machine, run: tributary {typed} --id {}",
+            manifest.id()
+        );
     }
     let (record, topology) = (Record::new(&manifest), manifest.topology().cloned());
     Ok(Some(Source { backup: Some(backup), record, topology }))
@@ -197,7 +203,8 @@ impl Recovery<'_> {
 
     /// Changes nothing.
     fn check(&self, view: &ClusterView, id: &str) -> Result<()> {
-        let is_restored = |name: &str| view.process(name).is_some_and(|it| barrier::is_restored(it, id));
+        let is_restored =
+            |name: &str| view.process(name).is_some_and(|it| barrier::is_restored(it, id));
         let has_begun = view.processes.iter().any(|it| is_restored(&it.name));
         let (found, again) = (self.record.id(), self.arguments.again);
         ensure!(
@@ -208,7 +215,8 @@ impl Recovery<'_> {
         ensure!(found == id, BackupError::OtherId { expected: id.to_owned(), found });
         // The other machines may already run the restored cluster without this one.
         let is_late = has_begun && (!again || self.nodes.is_empty());
-        let works = !view.chains.is_empty() && view.chains.iter().all(|it| it.commits || it.is_spare);
+        let works =
+            !view.chains.is_empty() && view.chains.iter().all(|it| it.commits || it.is_spare);
         ensure!(
             !works || is_late,
             "the cluster works, so nothing was changed. For one lost disk, see {LOST_DISK}. To roll \
@@ -223,7 +231,9 @@ impl Recovery<'_> {
             backup::check_one_disk(node)?;
         }
         if let Some(file) = &self.arguments.database {
-            Database::of_directory(self.layout.root())?.check_install(file).context("see --database")?;
+            Database::of_directory(self.layout.root())?
+                .check_install(file)
+                .context("see --database")?;
         }
         Ok(())
     }
@@ -231,7 +241,9 @@ impl Recovery<'_> {
     fn confirm(&self, view: &ClusterView) -> Result<()> {
         let Record { restore, missing, roots, hosts, .. } = &self.record;
         let (id, since) = (self.record.id(), self.record.since());
-        tell(&format!("Backup {id} ends at {since}. Later payments of every institution are lost."));
+        tell(&format!(
+            "Backup {id} ends at {since}. Later payments of every institution are lost."
+        ));
         missing.iter().for_each(|it| tell(&format!("warning: {it}")));
         let mut has_later =
             view.chains.iter().any(|it| it.height > Some(restore.cut(it.chain).height.get()));
@@ -243,7 +255,10 @@ impl Recovery<'_> {
             tell("warning: surviving nodes may have later payments. Run `backup salvage` first.");
         }
         if let Some(Roots { anchor, .. }) = roots {
-            tell(&format!("This machine's charter anchor becomes: {}.", anchor.as_deref().unwrap_or("none")));
+            tell(&format!(
+                "This machine's charter anchor becomes: {}.",
+                anchor.as_deref().unwrap_or("none")
+            ));
         }
         for (name, host) in hosts {
             tell(&format!("The address of {name} is {}.", String::from(host.clone())));
@@ -255,7 +270,10 @@ impl Recovery<'_> {
         });
         tell("You must stop the job that pays the bank, and programs that use routers directly.");
         if !self.arguments.yes {
-            ensure!(io::stdin().is_terminal(), "nothing was changed: without a terminal, add --yes");
+            ensure!(
+                io::stdin().is_terminal(),
+                "nothing was changed: without a terminal, add --yes"
+            );
             ensure!(is_yes("Type yes to go on.")?, "nothing was changed");
         }
         Ok(())
@@ -301,7 +319,10 @@ impl Recovery<'_> {
     fn restore_nodes(&self, backup: &Backup) -> Result<Roots> {
         let (nodes, how) = (self.unrestored()?, (Start::Checkpoint, OldData::SetAside));
         for kept in self.nodes.iter().filter(|own| nodes.iter().all(|it| it.name != own.name)) {
-            tell(&format!("{} was restored from this backup before, and keeps its data.", kept.name));
+            tell(&format!(
+                "{} was restored from this backup before, and keeps its data.",
+                kept.name
+            ));
         }
         let restored = backup::restore_over(backup, &self.record.id(), &self.genesis, &nodes, how);
         // Also after a failure, which may have completed the data of a node.
@@ -318,7 +339,8 @@ impl Recovery<'_> {
     }
 
     fn finish(mut self) -> Result<()> {
-        let (root, StartArguments { despite, wait, again, .. }) = (self.layout.root(), self.arguments);
+        let (root, StartArguments { despite, wait, again, .. }) =
+            (self.layout.root(), self.arguments);
         if self.record.stage == Stage::Restored {
             if self.uses_units() && *again {
                 // The nodes of the first restore report the same id, so the barrier would pass.
@@ -328,7 +350,9 @@ impl Recovery<'_> {
             if self.uses_units() {
                 barrier::wait(root, &self.record.id(), !self.nodes.is_empty(), despite, *wait)?;
                 switch_units("enable", &machine::ledger_units(self.layout))?;
-                tell("Started, except for gateway and backup. The cluster runs once most machines are restored.");
+                tell(
+                    "Started, except for gateway and backup. The cluster runs once most machines are restored.",
+                );
             } else if self.is_local() {
                 tell(&format!("Start it with `tributary cluster up --dir {}`.", quoted(root)));
             } else {

@@ -62,9 +62,15 @@ pub async fn amend(layout: &Layout, view: &ClusterView, findings: &mut Vec<Findi
         let judged = group.iter().filter_map(|held| {
             let entry = listed.iter().find(|it| it.name == held.1.process)?;
             let target = view.process(&entry.name)?;
-            Some((judge(held, target, at_ledger.contains(&entry.name), &view.processes), held, entry))
+            Some((
+                judge(held, target, at_ledger.contains(&entry.name), &view.processes),
+                held,
+                entry,
+            ))
         });
-        let Some((verdict, (holder, found), entry)) = judged.min_by_key(|it| it.0) else { continue };
+        let Some((verdict, (holder, found), entry)) = judged.min_by_key(|it| it.0) else {
+            continue;
+        };
         let machine = machine_of_name(&entry.name);
         let host = entry.address.as_ref().unwrap_or(&entry.http).host();
         let warning = |more: &str| Finding::warning(&subject, format!("{text}{more}"));
@@ -104,7 +110,9 @@ type Contradictions<'a> = BTreeMap<String, (String, Vec<Held<'a>>)>;
 
 fn contradictions<'a>(layout: &Layout, view: &'a ClusterView) -> Result<Contradictions<'a>> {
     let here = overrides(layout.root())?.into_iter().map(|it| (None, it));
-    let there = view.active_processes().flat_map(|holder| reported(holder).map(move |it| (Some(holder), it.clone())));
+    let there = view
+        .active_processes()
+        .flat_map(|holder| reported(holder).map(move |it| (Some(holder), it.clone())));
     let mut all = Contradictions::new();
     for (holder, found) in there.chain(here) {
         let place = match holder {
@@ -114,7 +122,8 @@ fn contradictions<'a>(layout: &Layout, view: &'a ClusterView) -> Result<Contradi
         let Override { process, file, local, ledger, .. } = &found;
         let (machine, file) = (machine_of_name(process).escape_debug(), file.display().to_string());
         let file = file.escape_debug();
-        let text = format!("{file} on {place} has {machine} at {local}, but the ledger has {ledger}.");
+        let text =
+            format!("{file} on {place} has {machine} at {local}, but the ledger has {ledger}.");
         let subject = format!("address {place} {machine}");
         all.entry(subject).or_insert((text, Vec::new())).1.push((holder, found));
     }
@@ -136,27 +145,42 @@ fn missed_by(process: &ProcessView) -> impl Iterator<Item = &String> {
 }
 
 /// The processes that are known to answer at the ledger's address.
-async fn answering_at(ledger: &Topology<Address>, own: &[Override], view: &ClusterView) -> BTreeSet<String> {
+async fn answering_at(
+    ledger: &Topology<Address>,
+    own: &[Override],
+    view: &ClusterView,
+) -> BTreeSet<String> {
     let (overridden, plain): (Vec<&ProcessView>, Vec<&ProcessView>) =
         view.processes.iter().partition(|process| own.iter().any(|it| it.process == process.name));
-    let mut names: BTreeSet<_> = plain.iter().filter(|it| answers(it)).map(|it| it.name.clone()).collect();
+    let mut names: BTreeSet<_> =
+        plain.iter().filter(|it| answers(it)).map(|it| it.name.clone()).collect();
     let silent: Vec<_> = overridden.iter().filter(|it| !answers(it)).map(|it| &it.name).collect();
     if !silent.is_empty() {
         let listed = processes(&ledger.look_up_as("")).into_iter();
-        let asked: JoinSet<_> = listed.filter(|it| silent.contains(&&it.name)).map(status_of).collect();
+        let asked: JoinSet<_> =
+            listed.filter(|it| silent.contains(&&it.name)).map(status_of).collect();
         names.extend(asked.join_all().await.into_iter().flatten().map(|it| it.name));
     }
     names
 }
 
-fn judge((holder, found): &Held<'_>, target: &ProcessView, is_at_ledger: bool, all: &[ProcessView]) -> Verdict {
+fn judge(
+    (holder, found): &Held<'_>,
+    target: &ProcessView,
+    is_at_ledger: bool,
+    all: &[ProcessView],
+) -> Verdict {
     let misses = |process: &ProcessView| missed_by(process).any(|it| *it == target.name);
-    let follows_ledger = |process: &ProcessView| reported(process).all(|it| it.process != target.name);
+    let follows_ledger =
+        |process: &ProcessView| reported(process).all(|it| it.process != target.name);
     if is_at_ledger && holder.map_or(!answers(target), misses) {
         Verdict::FileIsWrong
     } else if found.is_offline {
         Verdict::Unpublished
-    } else if holder.is_none() && answers(target) && all.iter().any(|it| follows_ledger(it) && misses(it)) {
+    } else if holder.is_none()
+        && answers(target)
+        && all.iter().any(|it| follows_ledger(it) && misses(it))
+    {
         Verdict::LedgerIsWrong
     } else if target.state == State::NoAnswer {
         Verdict::Silent
@@ -168,18 +192,25 @@ fn judge((holder, found): &Held<'_>, target: &ProcessView, is_at_ledger: bool, a
 /// Drops the findings about a process's links, if all the broken ones lead to this machine.
 fn drop_symptoms(process: &ProcessView, machine: &str, findings: &mut Vec<Finding>) {
     if missed_by(process).all(|it| machine_of_name(it) == machine) {
-        let (peers, detour) = (format!("peers {}", process.name), format!(" {} reaches ", process.name));
-        findings.retain(|it| !(it.subject == peers || it.subject.starts_with("link ") && it.text.contains(&detour)));
+        let (peers, detour) =
+            (format!("peers {}", process.name), format!(" {} reaches ", process.name));
+        findings.retain(|it| {
+            !(it.subject == peers || it.subject.starts_with("link ") && it.text.contains(&detour))
+        });
     }
 }
 
 /// A dead machine stays listed beside the one that has taken its address.
 fn of_replacement(listed: &[Process<Address>], view: &ClusterView) -> Option<Finding> {
     let runs = |name: &str| {
-        view.processes.iter().any(|it| machine_of_name(&it.name) == machine_of_name(name) && answers(it))
+        view.processes
+            .iter()
+            .any(|it| machine_of_name(&it.name) == machine_of_name(name) && answers(it))
     };
     listed.iter().filter(|it| !runs(&it.name)).find_map(|old| {
-        let new = listed.iter().find(|it| it.http == old.http && view.process(&it.name).is_some_and(answers))?;
+        let new = listed
+            .iter()
+            .find(|it| it.http == old.http && view.process(&it.name).is_some_and(answers))?;
         let (old, new) = (machine_of_name(&old.name), machine_of_name(&new.name));
         let line = shlex::try_join(["tributary", "machines", "replace", old, "--by", new]).ok()?;
         let text = format!("{new} answers at the address of {old}, which is still listed.");
@@ -209,7 +240,8 @@ mod tests {
             }
         };
         let [local, ledger] = ["nat:1", "b:1"].map(|it| it.parse::<Address>().unwrap());
-        let found = Override { process: "b".into(), file: "f".into(), is_offline: false, local, ledger };
+        let found =
+            Override { process: "b".into(), file: "f".into(), is_offline: false, local, ledger };
         let [up, down] = [State::Ready, State::NoAnswer].map(|it| process("b", it, None));
         let (misled, here) = ([process("a", State::Ready, Some("b"))], (None, found.clone()));
         assert_eq!(judge(&here, &up, false, &[]), Verdict::Works);

@@ -121,9 +121,13 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let layout = Layout::new(&real_path(root.path()));
         std::fs::write(root.path().join("shard-node.toml"), "spoiled\nname = \"a\"").unwrap();
-        let mut findings =
-            [("a", Cure::Restart), ("b", Cure::Restart), ("a", Cure::Rebuild), ("b", Cure::Rebuild)]
-                .map(|(name, cure)| Finding::error("s", String::new()).on(name).with_cure(cure));
+        let mut findings = [
+            ("a", Cure::Restart),
+            ("b", Cure::Restart),
+            ("a", Cure::Rebuild),
+            ("b", Cure::Rebuild),
+        ]
+        .map(|(name, cure)| Finding::error("s", String::new()).on(name).with_cure(cure));
         complete(&layout, &mut findings).await;
         let here = format!("tributary --cluster {} node rebuild a", quoted(layout.root()));
         let expected = [
@@ -132,7 +136,10 @@ mod tests {
             (None, Some(here.as_str())),
             (Some("b"), Some("tributary node rebuild b")),
         ];
-        assert_eq!(findings.each_ref().map(|it| (it.on.as_deref(), it.command.as_deref())), expected);
+        assert_eq!(
+            findings.each_ref().map(|it| (it.on.as_deref(), it.command.as_deref())),
+            expected
+        );
         let own = machine::processes(&layout).remove(0);
         let restart = |setting: Setting| line(Cure::Restart, &own, &setting).unwrap();
         assert_eq!(restart(Setting::Systemd), "systemctl restart tributary@shard-node");

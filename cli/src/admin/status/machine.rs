@@ -101,7 +101,8 @@ pub async fn log(layout: &Layout, own: &Own, lines: usize) -> Result<String> {
             let mut command = tokio::process::Command::new("journalctl");
             command.args(["-u", &unit, "-o", "cat", "--no-pager", "-n", &lines]).kill_on_drop(true);
             let output = tokio::time::timeout(LOG_WAIT, command.output()).await;
-            let output = output.context("journalctl is too slow")?.context("cannot run journalctl")?;
+            let output =
+                output.context("journalctl is too slow")?.context("cannot run journalctl")?;
             ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
             output.stdout
         }

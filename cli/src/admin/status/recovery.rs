@@ -13,7 +13,8 @@ pub fn amend(layout: &Layout, findings: &mut Vec<Finding>) {
         Ok(Some(record)) => record,
         Ok(None) => return,
         Err(error) => {
-            let text = format!("{error:#}. Delete the file if all tasks after the restore are done.");
+            let text =
+                format!("{error:#}. Delete the file if all tasks after the restore are done.");
             findings.push(Finding::warning("recovery record", text));
             return;
         }
@@ -35,7 +36,8 @@ pub fn amend(layout: &Layout, findings: &mut Vec<Finding>) {
     }
     findings.extend(record.open.iter().map(|task| {
         let (since, what) = (record.since(), task.text());
-        let text = format!("after the restore to {since}, {what} Then: `tributary recovery done {task}`.");
+        let text =
+            format!("after the restore to {since}, {what} Then: `tributary recovery done {task}`.");
         Finding::warning(format!("recovery {task}"), text)
     }));
 }

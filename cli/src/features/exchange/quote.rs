@@ -58,7 +58,7 @@ pub struct QuoteArguments {
     /// What the payee is, if a customer and a merchant have its name.
     #[arg(long, value_name = "TYPE")]
     payee_type: Option<PartyType>,
-    /// How long to ask again while there is no path and some dealer gives no answer.
+    /// How long to ask again while there is no path and some dealer gives no answer or price.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     wait: Duration,
 }

@@ -134,7 +134,10 @@ impl ChainHandle {
     }
 
     /// The next sealed pages of a log that are only on disk. `None` while the replica still loads them.
-    pub async fn released_pages(&self, from: SealedId) -> Result<Option<Vec<SealedInfo>>, NodeError> {
+    pub async fn released_pages(
+        &self,
+        from: SealedId,
+    ) -> Result<Option<Vec<SealedInfo>>, NodeError> {
         self.call(|reply| Request::ReleasedPages { from, reply }, stopping()).await
     }
 

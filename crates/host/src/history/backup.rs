@@ -15,10 +15,13 @@
 //! | [`replay`] | brings all chains to their tips, to verify them or to restore nodes |
 //! | [`restore`](mod@restore) | makes the data of a node or an observer |
 //! | [`new_data`] | their database, while it is filled |
+//! | [`aside`] | moves a node's old data out of the way |
+//! | [`rehearse`](mod@rehearse) | restores into a scratch directory |
 //! | [`repack`](mod@repack) | makes the packs that a store of old blocks lacks |
 //!
 //! The reasons are in docs/internals/design/recovery.md#backup.
 
+mod aside;
 mod blocks;
 mod checkpoints;
 mod files;
@@ -27,6 +30,7 @@ mod manifest;
 mod merge;
 mod new_data;
 pub(crate) mod nodes;
+mod rehearse;
 mod repack;
 mod replay;
 mod restore;
@@ -44,14 +48,18 @@ use tributary_replica::store::StorageFault;
 use tributary_service::data_dir::DataDirError;
 use tributary_types::{BlockHeight, ChainId, Hash};
 
+pub use aside::check_one_disk;
 pub use checkpoints::checkpoint;
 pub use files::Backup;
 pub use follow::{FollowOptions, follow};
 pub use manifest::{Manifest, Tip};
 pub(crate) use nodes::Nodes;
+pub use rehearse::rehearse;
 pub use repack::repack;
 pub use replay::{verify, verify_from};
-pub use restore::{restore, restore_from, restore_observer};
+pub use restore::{
+    OldData, Restoration, Roots, restore, restore_from, restore_observer, restore_over,
+};
 pub use salvage::salvage;
 pub use take::{forget, newer_topology, take};
 

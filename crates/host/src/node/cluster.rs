@@ -103,7 +103,8 @@ impl Cluster {
         if let Some(proof) = &proof {
             genesis = with_chains_of(proof, genesis)?;
         }
-        let (local, ledger) = (LocalAddresses::read(&config.topology)?, proof.as_ref().map(|it| &it.topology));
+        let (local, ledger) =
+            (LocalAddresses::read(&config.topology)?, proof.as_ref().map(|it| &it.topology));
         let topology = local.merge(written, ledger).look_up_as(&config.name);
         check_places(&genesis, &topology)?;
         Ok(Self { hash: genesis.hash(), genesis, topology, proof })

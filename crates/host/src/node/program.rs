@@ -7,13 +7,14 @@ use clap::{Args as _, Command, FromArgMatches as _};
 use tributary_service::args::exit;
 use tributary_service::data_dir::{self, Origin};
 use tributary_service::topology::NodeRole;
-use tributary_service::{ServiceArgs, runtime, settings, telemetry, wall_clock};
+use tributary_service::{ServiceArgs, own_address, runtime, settings, telemetry, wall_clock};
+use tributary_transport::topology::ask_once;
 
 use crate::node::checked::Checked;
 use crate::node::config::NodeConfig;
 use crate::node::host::Host;
-use crate::node::{measure, rebuild};
 use crate::node::survey::create_data;
+use crate::node::{measure, rebuild};
 
 /// The command line of such a program.
 #[derive(Debug, Clone, clap::Args)]
@@ -48,6 +49,17 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
     tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;
     let config: NodeConfig = settings::load(&arguments.service)?;
+    if !arguments.service.check && arguments.create_data.is_none() {
+        let tls = &config.tls;
+        own_address::find(
+            &config.topology,
+            &config.name,
+            &config.genesis,
+            |genesis, others, known| {
+                ask_once([&tls.ca, &tls.certificate, &tls.key], genesis, others.sources(), known)
+            },
+        )?;
+    }
     let checked = Checked::load(config, role)?;
     let data_dir = &checked.config.data_dir;
     if let Some(origin) = arguments.create_data {
@@ -67,7 +79,9 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
     let (node, data_dir) = (checked.node.clone(), data_dir.clone());
     match Host::start(checked, Some(metrics.clone())) {
         Err(error) if error.is_damage() => {
-            runtime::builder().build()?.block_on(rebuild::wait(&node, &data_dir, &error, metrics))?;
+            runtime::builder()
+                .build()?
+                .block_on(rebuild::wait(&node, &data_dir, &error, metrics))?;
         }
         started => started?.run()?,
     }

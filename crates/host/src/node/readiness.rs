@@ -79,6 +79,10 @@ impl NodeReadiness {
         self.chains().into_iter().filter_map(warning).collect()
     }
 
+    pub fn may_lack_blocks(&self) -> bool {
+        self.chains.all().iter().any(|it| it.missing.may_lack_blocks())
+    }
+
     /// The smallest of all chains: one that is busy reads its peers' clocks late.
     pub fn clock_offset_ms(&self) -> Option<i64> {
         let offsets =
@@ -120,7 +124,8 @@ fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
     }
     if status.recovering_lost_disk {
         let applied = status.applied;
-        let hint = ". It needs a quorum of intact disks: `tributary status` tells whether there is one";
+        let hint =
+            ". It needs a quorum of intact disks: `tributary status` tells whether there is one";
         let hint = if status.leader.is_none() { hint } else { "" };
         return Some(format!("chain {chain} {RECOVERS} and has {applied} entries{hint}"));
     }

@@ -76,7 +76,8 @@ pub fn finding(damage: &str) -> Finding {
 
 /// Says whether the data that were set aside are still needed.
 pub fn finding_of_kept(directory: &Path, is_complete: bool) -> Option<Finding> {
-    let folders = Vec::from_iter(rebuild::kept(directory).iter().map(|it| it.display().to_string()));
+    let folders =
+        Vec::from_iter(rebuild::kept(directory).iter().map(|it| it.display().to_string()));
     let folders = folders.join(" and ");
     let text = match is_complete {
         true => format!("no longer needs {folders}. Remove them."),

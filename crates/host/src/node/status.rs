@@ -40,6 +40,17 @@ pub struct StatusSources {
     pub scrub: Arc<Scrub>,
 }
 
+/// It has no cure, because it is only a peer's word.
+fn refusal(peers: &PeerNodes) -> Option<tributary_service::findings::Finding> {
+    let (peer, reason) = peers.iter().find_map(|(name, link)| Some((name, link.revoked()?)))?;
+    let text = format!(
+        "cannot connect to {peer}: {reason}. If `machines list` on another machine lacks this one, it \
+         was removed: switch it off."
+    );
+    let is_alone = peers.values().all(|link| !link.is_connected());
+    is_alone.then(|| tributary_service::findings::Finding::error("refused", text))
+}
+
 impl StatusSources {
     pub fn complete(&self, status: &mut ProcessStatus) {
         let cheap = self.config.old_blocks.iter().map(|it| ("old_blocks", it.directory.clone()));
@@ -47,6 +58,8 @@ impl StatusSources {
         let disks = disks.filter_map(|(name, path)| Some((name.to_owned(), Disk::measure(&path)?)));
         let disks = disks.collect();
         let peers = self.peers.borrow();
+        status.findings.extend(refusal(&peers));
+        status.restored_from = self.restored_from();
         status.detours = self.endpoint.detours();
         status.issuers = self.endpoint.issuers();
         status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
@@ -74,6 +87,17 @@ impl StatusSources {
         let is_complete = status.reasons.is_empty() && !self.readiness.may_lack_blocks();
         status.findings.extend(rebuild::finding_of_kept(&self.config.data_dir, is_complete));
         status.findings.extend(self.readiness.long_pauses());
+    }
+
+    /// A rebuilt disk has no mark, and a node without a running chain knows no epoch.
+    fn restored_from(&self) -> Option<String> {
+        let known = self.readiness.chains().into_iter().filter_map(|(_, it)| it.epochs());
+        let furthest = known.max_by_key(|it| (it.begun.len(), it.awaited.is_some()));
+        let id = furthest.and_then(|it| it.last_restore().map(|last| last.backup.to_string()));
+        id.or_else(|| {
+            let mark = data_dir::restored_from(&self.config.data_dir);
+            mark.inspect_err(|error| tracing::debug!(%error, "the restore is unknown")).ok()?
+        })
     }
 
     fn limits(&self) -> Vec<LimitUse> {

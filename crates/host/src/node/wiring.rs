@@ -188,7 +188,11 @@ fn with_status(
     observer.with_details(move |status| sources.complete(status))
 }
 
-fn open(checked: &Checked, stop: &Arc<Stop>, runtime: &Runtime) -> Result<(Storage, RevocationFile), StartError> {
+fn open(
+    checked: &Checked,
+    stop: &Arc<Stop>,
+    runtime: &Runtime,
+) -> Result<(Storage, RevocationFile), StartError> {
     runtime.block_on(rebuild::carry_out(checked))?;
     let data_dir = &checked.config.data_dir;
     data_dir::check(data_dir)?;
@@ -214,6 +218,9 @@ fn runtime(archive_read_threads: usize, chains: usize) -> Result<Runtime, StartE
 /// Starts the tasks that follow drain, trust list and topology, compare this node's data with its peers',
 /// and watch key devices. Needs a runtime.
 fn start_tasks(node: &ReplicaStarter, generations: Arc<Generations>) {
+    let (file, own) = (node.checked.config.topology.clone(), &node.checked.node);
+    let moved = tributary_service::own_address::watch(file, own.name.clone(), own.http.ip());
+    node.supervisor.task("address", moved);
     let ReplicaStarter { supervisor, checked, chains, follower, .. } = node;
     let (hf_chain, trust) = (checked.cluster.genesis.hf_chain(), node.endpoint.trust().clone());
     supervisor.task("drain", Arc::clone(&node.drain).follow());

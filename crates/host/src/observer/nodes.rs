@@ -136,8 +136,13 @@ impl Node {
             true => tributary_wire::encode(&RouterRequest::Salvage(Box::new(request.clone()))),
             false => tributary_wire::encode(request),
         };
-        let reply = match timeout(REPLY_WAIT, self.link.request(request)).await.map_err(|_| "no answer in time")? {
-            Err(RequestError::Refused(why)) if self.is_observer && why.starts_with("malformed message") => {
+        let reply = match timeout(REPLY_WAIT, self.link.request(request))
+            .await
+            .map_err(|_| "no answer in time")?
+        {
+            Err(RequestError::Refused(why))
+                if self.is_observer && why.starts_with("malformed message") =>
+            {
                 return Err("its program is too old, so stop it normally and upgrade it".into());
             }
             reply => reply.map_err(|error| error.to_string())?,

@@ -59,9 +59,9 @@ impl Server {
                 }
                 RouterReply::Cluster(all)
             }
-            RouterRequest::Salvage(request) => {
-                RouterReply::Salvage(Box::new(self.salvage(reader, *request).await.unwrap_or_else(NodeReply::Error)))
-            }
+            RouterRequest::Salvage(request) => RouterReply::Salvage(Box::new(
+                self.salvage(reader, *request).await.unwrap_or_else(NodeReply::Error),
+            )),
             RouterRequest::Clock => RouterReply::Clock(wall_clock()),
             RouterRequest::SentBatch { .. } => RouterReply::SentBatch(None),
             RouterRequest::KnownRules
@@ -85,7 +85,8 @@ impl Server {
         let shared = &self.observed.0;
         let followed = |chain: ChainId| {
             let history = lock(&shared.history).clone();
-            let history = history.ok_or_else(|| NodeError::Unavailable("it is starting".to_owned()))?;
+            let history =
+                history.ok_or_else(|| NodeError::Unavailable("it is starting".to_owned()))?;
             let followed = history.chain(chain).ok_or(NodeError::UnknownChain(chain))?;
             match followed.has_alarm() {
                 true => Err(NodeError::Refused(format!("chain {chain} is stopped by an alarm"))),
@@ -95,11 +96,18 @@ impl Server {
         match (reader, request) {
             (Reader::Unrestricted, NodeRequest::Blocks { chain, from, to }) => {
                 let followed = followed(chain)?;
-                blocks(&shared.queries.archive, &followed.handle, from, to).await.map(NodeReply::Blocks)
+                blocks(&shared.queries.archive, &followed.handle, from, to)
+                    .await
+                    .map(NodeReply::Blocks)
             }
             (
                 Reader::Unrestricted,
-                NodeRequest::Witness { chain, query: query @ (Query::Status | Query::Validators | Query::Epochs | Query::Shape), .. },
+                NodeRequest::Witness {
+                    chain,
+                    query:
+                        query @ (Query::Status | Query::Validators | Query::Epochs | Query::Shape),
+                    ..
+                },
             ) => {
                 let followed = followed(chain)?;
                 let answer = shared.queries.answer(&followed.handle, reader, 0, query).await?;

@@ -106,7 +106,11 @@ impl Scrub {
     }
 
     /// Runs until it is dropped, or the database must be replaced.
-    pub async fn run(self: Arc<Self>, handle: ChainHandle, parts: Vec<Part>) -> Result<(), Infallible> {
+    pub async fn run(
+        self: Arc<Self>,
+        handle: ChainHandle,
+        parts: Vec<Part>,
+    ) -> Result<(), Infallible> {
         let mut all = Vec::new();
         for part in parts {
             let passes = Passes {
@@ -131,7 +135,10 @@ impl Scrub {
         let mut findings = Vec::from_iter(self.database.damage().map(rebuild::finding));
         findings.extend(found.problems.values().cloned());
         if found.last_repair.is_some_and(|at| at.elapsed() < PASS_PAUSE) {
-            let text = format!("has repaired damaged records, {} since its start. Check its disk.", found.repairs);
+            let text = format!(
+                "has repaired damaged records, {} since its start. Check its disk.",
+                found.repairs
+            );
             findings.push(Finding::warning("repairs", text));
         }
         findings
@@ -172,12 +179,16 @@ impl Passes<'_> {
         let damaged_max = if self.part == Part::State { 1 } else { UNREPAIRED_MAX };
         while self.scrub.bytes_per_second > 0 && self.scrub.database.damage().is_none() {
             let now = Instant::now();
-            if now >= repair_due && let Some(record) = self.damaged.pop_front() {
+            if now >= repair_due
+                && let Some(record) = self.damaged.pop_front()
+            {
                 let reason = match timeout(REPAIR_WAIT, self.repair(record)).await {
                     Ok(Ok(())) => continue,
                     Ok(Err(fault)) => fault.to_string(),
                     Err(_) if self.part == Part::State => "it is saving them anew".to_owned(),
-                    Err(_) => "no peer has sent a good copy. Start the chain's other nodes".to_owned(),
+                    Err(_) => {
+                        "no peer has sent a good copy. Start the chain's other nodes".to_owned()
+                    }
                 };
                 self.report(&what, format!("has damaged {what}: {reason}."));
                 self.damaged.push_back(record);
@@ -224,12 +235,14 @@ impl Passes<'_> {
     async fn check_blocks(&mut self) -> Result<bool, StorageFault> {
         let (chain, mut next) = (self.handle.chain, self.next);
         let Some(last) = self.last else {
-            let (first, last) = self.scrub.read(move |database, _| heights(database, chain)).await?;
+            let (first, last) =
+                self.scrub.read(move |database, _| heights(database, chain)).await?;
             (self.next, self.last) = (first, Some(last));
             return Ok(false);
         };
         // The cursor stays below damaged blocks, so that a restart finds them again.
-        if next > last || (self.damaged.is_empty() && self.cursor_saved.elapsed() > CURSOR_INTERVAL) {
+        if next > last || (self.damaged.is_empty() && self.cursor_saved.elapsed() > CURSOR_INTERVAL)
+        {
             let cursor = if next > last { 0 } else { next };
             self.scrub.read(move |database, _| save_cursor(database, chain, cursor)).await?;
             self.cursor_saved = Instant::now();
@@ -313,7 +326,8 @@ impl Passes<'_> {
         match record {
             Damaged::Block(height) => loop {
                 let mut fetched = missing.fetched();
-                match self.scrub.read(move |database, _| database.check_block(chain, height)).await {
+                match self.scrub.read(move |database, _| database.check_block(chain, height)).await
+                {
                     Ok(Some(_)) => break,
                     Err(StorageFault::Corrupt { .. }) => missing.demand(height),
                     ended => return ended.map(drop),

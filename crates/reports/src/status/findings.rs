@@ -36,7 +36,11 @@ pub const TOO_SLOW: &str = "no answer in time";
 
 /// Errors come first.
 pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
-    let mut findings: Vec<_> = view.chains.iter().filter_map(|it| lost_disks::of(view, it).or_else(|| of_chain(it))).collect();
+    let mut findings: Vec<_> = view
+        .chains
+        .iter()
+        .filter_map(|it| lost_disks::of(view, it).or_else(|| of_chain(it)))
+        .collect();
     findings.extend(view.processes.iter().filter_map(|it| of_former_member(view, it)));
     for process in view.active_processes() {
         findings.extend(of_state(view, process));
@@ -184,11 +188,15 @@ pub fn of_certificate(name: &str, ends_ms: u64, now: TimeMs) -> Option<Finding> 
 fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
     let (name, mut findings) = (&process.name, Vec::new());
     let ends_ms = process.status.as_ref().and_then(|it| it.certificate_ends_ms);
-    findings.extend(ends_ms.and_then(|ends_ms| of_certificate(name, ends_ms, now)).map(|it| it.on(name)));
+    findings.extend(
+        ends_ms.and_then(|ends_ms| of_certificate(name, ends_ms, now)).map(|it| it.on(name)),
+    );
     if let Some(ms) = process.clock_offset_ms.filter(|it| it.unsigned_abs() > CLOCK_OFFSET_MS_MAX) {
         let offset = offset(ms);
         let text = format!("the clock of {name} is off by {offset}: set it by NTP.");
-        findings.push(Finding::warning(format!("clock {name}"), text).with_cure(Cure::SetClock).on(name));
+        findings.push(
+            Finding::warning(format!("clock {name}"), text).with_cure(Cure::SetClock).on(name),
+        );
     }
     let is_low = |disk: &Disk| {
         disk.free_bytes < DISK_FREE_BYTES_MIN.max(disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN)
@@ -246,10 +254,14 @@ fn of_connections(view: &ClusterView, process: &ProcessView) -> Option<Finding> 
     let runs = |name: &str| {
         view.active_processes().any(|it| it.name == name && it.state != State::NoAnswer)
     };
+    if process.status.as_ref()?.findings.iter().any(|it| it.subject == "refused") {
+        return None;
+    }
     let peers = process.node()?.peers.iter();
     let cut = peers.filter(|(peer, is_connected)| !**is_connected && runs(peer));
     let cut: Vec<_> = cut.map(|(peer, _)| peer.as_str()).collect();
     let (name, peers) = (&process.name, cut.join(", "));
     let text = format!("{name} is not connected to {peers}: its log says why. Does UDP pass?");
-    (!cut.is_empty()).then(|| Finding::warning(format!("peers {name}"), text).with_cure(Cure::ReadLog).on(name))
+    (!cut.is_empty())
+        .then(|| Finding::warning(format!("peers {name}"), text).with_cure(Cure::ReadLog).on(name))
 }

@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Result;
-use tributary_client::{Access, AskError, Client, ClientConfig, ConfigError, InstitutionId, LedgerTopology};
-use tributary_service::{Address, Topology};
+use tributary_client::{
+    Access, AskError, Client, ClientConfig, ConfigError, InstitutionId, LedgerTopology,
+};
 use tributary_service::topology::addresses::LocalAddresses;
 use tributary_service::topology::stored::StoredTopology;
+use tributary_service::{Address, Topology};
 
 const ASK_INTERVAL: Duration = Duration::from_secs(2);
 /// A router or node of an earlier release logs each question.
@@ -69,7 +71,12 @@ pub async fn follow(client: Client, client_file: PathBuf) -> Infallible {
 }
 
 /// Other processes of this machine may have stored a newer topology, also while no known router answers.
-async fn update(client: &Client, written: &[String], file: &Path, own: InstitutionId) -> Result<()> {
+async fn update(
+    client: &Client,
+    written: &[String],
+    file: &Path,
+    own: InstitutionId,
+) -> Result<()> {
     client.replace_routers(&current(written, file, own))?;
     let (stored, asking) = (StoredTopology::of(file), client.with_deadline(2 * ASK_INTERVAL));
     let proof = asking.admin().prove_topology().await?;
@@ -129,8 +136,10 @@ mod tests {
     #[test]
     fn a_router_that_has_moved_is_dropped_and_an_unknown_one_stays() {
         let (institution, name) = (InstitutionId::new(1), "bravo-router".to_owned());
-        let [address, http, older] = ["old:1", "old:2", "older:1"].map(|it| it.parse::<Address>().unwrap());
-        let mut local = LocalAddresses { former: vec![(name.clone(), older)], ..Default::default() };
+        let [address, http, older] =
+            ["old:1", "old:2", "older:1"].map(|it| it.parse::<Address>().unwrap());
+        let mut local =
+            LocalAddresses { former: vec![(name.clone(), older)], ..Default::default() };
         let routers = vec![RouterEntry { name, institution, address, http }];
         let file = Topology { routers, ..Topology::default() };
         let written = ["old:1", "older:1", "nat:1"].map(String::from);

@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use tributary_types::TimeMs;
 
-use super::{DATABASE, DataDirError, LOG, LOG_FORMAT, LOG_MADE, RETURNING, at, exists, read, replace, sync};
+use super::{
+    DATABASE, DataDirError, LOG, LOG_FORMAT, LOG_MADE, RETURNING, at, exists, read, replace, sync,
+};
 
 /// An older request is ignored: the cluster may no longer be able to spare the node.
 pub const REQUEST_LIFE: Duration = Duration::from_secs(120);

@@ -83,7 +83,8 @@ impl LocalAddresses {
         }
         let stored = StoredTopology::of(topology_file);
         let (_locks, path) = (stored.lock_all()?, topology_file.with_file_name(OFFLINE_FILE));
-        let mut all = Self::read(topology_file).map_err(io::Error::other).map_err(at(&path))?.offline;
+        let mut all =
+            Self::read(topology_file).map_err(io::Error::other).map_err(at(&path))?.offline;
         all.extend(hosts.clone());
         stored.forget_former(|it| is_among(it, hosts))?;
         let text = toml::to_string(&all).map_err(io::Error::other).map_err(at(&path))?;
@@ -92,7 +93,11 @@ impl LocalAddresses {
 
     /// Joins a topology file with the ledger's topology, and chooses each address.
     #[must_use]
-    pub fn merge(&self, file: Topology<Address>, ledger: Option<&LedgerTopology>) -> Topology<Address> {
+    pub fn merge(
+        &self,
+        file: Topology<Address>,
+        ledger: Option<&LedgerTopology>,
+    ) -> Topology<Address> {
         let mut merged = ledger.into_iter().fold(file, |file, it| file.with_ledger(it));
         for_each_address(&mut merged, ledger, |name, address, listed| {
             if let Some(host) = self.offline.get(machine_of_name(name)) {
@@ -144,7 +149,12 @@ impl LocalAddresses {
     }
 
     /// A restore takes the ledger back, and must not undo what was set offline for it.
-    pub(super) fn note_moves(&mut self, old: &LedgerTopology, new: &LedgerTopology, is_restore: bool) {
+    pub(super) fn note_moves(
+        &mut self,
+        old: &LedgerTopology,
+        new: &LedgerTopology,
+        is_restore: bool,
+    ) {
         let (mut left, present) = (addresses_of(old), addresses_of(new));
         left.retain(|it| !(present.contains(it) || is_restore && is_among(it, &self.offline)));
         self.add_former(left);

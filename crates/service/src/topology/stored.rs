@@ -143,7 +143,11 @@ impl StoredTopology {
     ///
     /// # Errors
     /// [`StoreError`]. An invalid proof changes nothing.
-    pub fn reset(&self, proof: Option<&TopologyProof>, genesis: &Genesis) -> Result<(), StoreError> {
+    pub fn reset(
+        &self,
+        proof: Option<&TopologyProof>,
+        genesis: &Genesis,
+    ) -> Result<(), StoreError> {
         let Some(proof) = proof else { return self.remove() };
         proof.verify(genesis)?;
         if let Some(old) = self.newest().filter(|it| it.verify(genesis).is_ok()) {

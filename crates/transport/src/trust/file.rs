@@ -17,7 +17,7 @@ use crate::limits::REVOCATIONS_SAVE_PAUSE;
 pub enum RevocationFileError {
     #[error("cannot read {}: {source}", path.display())]
     Unreadable { path: PathBuf, source: io::Error },
-    #[error("{} is damaged ({reason}): delete it, other nodes have its content", path.display())]
+    #[error("{file} is damaged ({reason}), but other nodes have its content: run `mv {file} {file}.damaged`", file = path.display())]
     Damaged { path: PathBuf, reason: String },
 }
 

@@ -98,9 +98,10 @@ impl Market {
                 }
             }
         }
-        let unpriced = book.dealers.iter().filter(|it| it.prices.iter().all(|it| it.to != to));
-        let reason = format!("it has no money or no rate for {to}");
-        book.silent.extend(unpriced.map(|it| (it.dealer, reason.clone())));
+        if book.dealers.iter().flat_map(|it| &it.prices).all(|it| it.to != to) {
+            let reason = format!("it has no money or no rate for {to}");
+            book.silent.extend(book.dealers.iter().map(|it| (it.dealer, reason.clone())));
+        }
         let reasons = book.silent.iter().map(|(it, reason)| format!("{}: {reason}", it.topic()));
         Err(QuoteError::NoPath { from, to, reasons: reasons.take(PATHS_TRIED_MAX).collect() })
     }

@@ -69,7 +69,14 @@ impl Manifest {
         ShortId::of(&Hash::from_bytes(hasher.finalize().into()))
     }
 
-    pub(super) fn restore(&self) -> Restore {
+    /// The ledger's topology when the last run began. It is not verified yet.
+    #[must_use]
+    pub const fn topology(&self) -> Option<&TopologyProof> {
+        self.topology.as_ref()
+    }
+
+    #[must_use]
+    pub fn restore(&self) -> Restore {
         let cut =
             |&Tip { header: Header { chain, height, time, .. }, .. }| Cut { chain, height, time };
         Restore { backup: self.short_id(), cuts: self.tips.values().map(cut).collect() }

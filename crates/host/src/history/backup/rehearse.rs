@@ -23,7 +23,11 @@ const PRIVATE_FOLDER_MODE: u32 = 0o700;
 ///
 /// # Errors
 /// [`BackupError`], also if `into` is neither absent nor empty.
-pub fn rehearse(backup: &Backup, genesis: &Genesis, into: &Path) -> Result<Restoration, BackupError> {
+pub fn rehearse(
+    backup: &Backup,
+    genesis: &Genesis,
+    into: &Path,
+) -> Result<Restoration, BackupError> {
     let manifest = backup.manifest()?;
     manifest.check_cluster(genesis)?;
     tributary_files::create_directory(into).map_err(at(into))?;

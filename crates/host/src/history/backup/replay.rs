@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use tributary_ledger::books::ChannelBooks;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_ledger::{ChannelStatus, Genesis, Ledger, check_books};
-use tributary_transport::trust::Anchor;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::ArchivedBlock;
 
 use super::checkpoints::{check_all, generations, load_newest};
 use super::new_data::{DataOwner, NewData, end_chain};
+use super::restore::Roots;
 use super::source::{ChainSource, check_certificate};
 use super::{Backup, BackupError, Manifest, Replayed, Report, Start};
 use super::{all_chains, invalid, system, with_added};
@@ -46,15 +46,14 @@ pub fn verify_from(
     if damaged.is_empty() { Ok(report) } else { Err(BackupError::DamagedCheckpoints(damaged)) }
 }
 
-/// Gives each of `targets` the chains that it hosts. Without `targets` it checks all files instead. Also
-/// returns the anchor of the backup's charter.
+/// Gives each of `targets` the chains that it hosts. Without `targets` it checks all files instead.
 pub(super) fn replay(
     backup: &Backup,
     manifest: Manifest,
     genesis: &Genesis,
     start: Start,
     mut targets: Option<&mut [NewData]>,
-) -> Result<(Report, Option<Anchor>), BackupError> {
+) -> Result<(Report, Roots), BackupError> {
     manifest.check_cluster(genesis)?;
     if let Some(proof) = &manifest.topology {
         proof.verify(genesis).map_err(invalid(genesis.hf_chain()))?;
@@ -64,6 +63,7 @@ pub(super) fn replay(
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
     let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), targets.is_none());
     let mut warnings = manifest.missing.clone();
+    let mut has_wires = false;
     for chain in all_chains(genesis) {
         let source = ChainSource { backup, manifest: &manifest, genesis, chain, signatures, stop };
         let targets = targets.as_deref_mut().unwrap_or_default();
@@ -81,6 +81,7 @@ pub(super) fn replay(
         }
         anchor = anchor.or(crate::node::trust::anchor_of(&ledger));
         if chain == genesis.hf_chain() {
+            has_wires = ledger.has_settlement_agent();
             let listed = manifest.topology.as_ref().map(|proof| proof.topology.serial);
             warnings.extend(other_topology(listed, ledger.topology().map(|it| it.serial)));
         }
@@ -98,7 +99,8 @@ pub(super) fn replay(
         report.channels.retain(|it| is_active(&added, it.peer) || has_money(it));
     }
     check_books(&books)?;
-    Ok((Report { manifest, chains, warnings }, anchor))
+    let (anchor, topology) = (anchor.map(|it| it.to_string()), manifest.topology.clone());
+    Ok((Report { manifest, chains, warnings }, Roots { anchor, topology, has_wires }))
 }
 
 /// Compares the serials of the manifest's topology and of the one at the HF chain's tip. They differ if it changed
@@ -211,7 +213,8 @@ mod tests {
         let (folder, cluster) = (tempfile::tempdir().unwrap(), genesis().hash());
         let backup = open(folder.path(), &"1".repeat(64))?;
         let (tips, shape, revocations, generation, files, missing) = Default::default();
-        let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
+        let manifest =
+            Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
         let _lock = backup.lock()?;
         backup.put_manifest(&manifest)?;
         verify_from(&backup, &genesis(), Start::Genesis).map(|report| report.warnings)

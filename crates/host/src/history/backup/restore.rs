@@ -101,7 +101,8 @@ pub fn restore_over(
         }
     }
     let _locks = nodes.iter().map(aside::lock).collect::<Result<Vec<_>, _>>()?;
-    let storages = nodes.iter().map(|it| begin_node(&it.data_dir)).collect::<Result<Vec<_>, _>>()?;
+    let storages =
+        nodes.iter().map(|it| begin_node(&it.data_dir)).collect::<Result<Vec<_>, _>>()?;
     let ledger = manifest.topology.as_ref().map(|proof| &proof.topology);
     let new_data = |(node, storage): (&NodeConfig, &Storage)| NewData {
         database: storage.database.clone(),
@@ -167,7 +168,12 @@ impl Roots {
     ///
     /// # Errors
     /// [`BackupError`]. Invalid roots change nothing.
-    pub fn install(&self, ca: &Path, topology: &Path, genesis: &Genesis) -> Result<(), BackupError> {
+    pub fn install(
+        &self,
+        ca: &Path,
+        topology: &Path,
+        genesis: &Genesis,
+    ) -> Result<(), BackupError> {
         if let Some(proof) = &self.topology {
             proof.verify(genesis).map_err(invalid(genesis.hf_chain()))?;
         }

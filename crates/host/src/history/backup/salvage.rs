@@ -89,8 +89,10 @@ async fn draft(
         let in_epoch = check_epoch(&run);
         let Run { tips, generation, files, .. } = run;
         let (cluster, (shape, topology, revocations)) = (first.hash(), Default::default());
-        let mut manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
-        let source = ChainSource { backup, manifest: &manifest, genesis, chain: hf_chain, signatures, stop };
+        let mut manifest =
+            Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
+        let source =
+            ChainSource { backup, manifest: &manifest, genesis, chain: hf_chain, signatures, stop };
         let ledger = state_at_tip(&source)?;
         let added = ledger.shape().map(|it| it.added).unwrap_or_default();
         if added == guess.added {
@@ -108,8 +110,11 @@ async fn draft(
 fn check_epoch(run: &Run<'_>) -> Result<(), BackupError> {
     let Some(id) = run.epochs.present() else { return Ok(()) };
     for chain in all_chains(&run.genesis).filter(|it| is_active(&run.genesis.added, *it)) {
-        if run.epochs.awaited.is_some() || run.tips.get(&chain).is_none_or(|it| !id.is_in(&it.header)) {
-            let reason = "none of its blocks since the last restore can be kept: restore that backup again";
+        if run.epochs.awaited.is_some()
+            || run.tips.get(&chain).is_none_or(|it| !id.is_in(&it.header))
+        {
+            let reason =
+                "none of its blocks since the last restore can be kept: restore that backup again";
             return Err(BackupError::Unavailable { chain, reason: reason.to_owned() });
         }
     }
@@ -118,8 +123,13 @@ fn check_epoch(run: &Run<'_>) -> Result<(), BackupError> {
 
 /// From the HF chain's state at its tip, so that no proof is newer than the cut.
 fn add_proofs(manifest: &mut Manifest, ledger: &Ledger) {
-    let Some(Tip { header, certificate }) = manifest.tips.get(&ledger.header().chain).cloned() else { return };
-    manifest.topology = ledger.prove_topology().map(|it| it.certified(header.clone(), Vec::new(), certificate.clone()));
+    let Some(Tip { header, certificate }) = manifest.tips.get(&ledger.header().chain).cloned()
+    else {
+        return;
+    };
+    manifest.topology = ledger
+        .prove_topology()
+        .map(|it| it.certified(header.clone(), Vec::new(), certificate.clone()));
     let mut successions = ledger.validators().successions.clone();
     let signers = successions.iter().rposition(|it| it.next.hash() == header.validator_set);
     successions.truncate(signers.map_or(0, |at| at + 1));
@@ -130,6 +140,7 @@ fn add_proofs(manifest: &mut Manifest, ledger: &Ledger) {
 /// A trust list that the cut loses must not return.
 fn revocations_at(ledger: &Ledger, trust: Option<&Trust>, before: Option<&Manifest>) -> Vec<u8> {
     let serial = ledger.trust_version().map(|it| it.serial);
-    let kept = trust.filter(|trust| trust.version().map(|it| it.serial) <= serial).map(Trust::to_file);
+    let kept =
+        trust.filter(|trust| trust.version().map(|it| it.serial) <= serial).map(Trust::to_file);
     kept.or_else(|| before.map(|it| it.revocations.clone())).unwrap_or_else(Trust::empty_file)
 }

@@ -31,11 +31,21 @@ use crate::history::archive::verify::ChainRules;
 /// Where a run gets its blocks.
 pub(super) trait Blocks {
     /// At least one checked block, descending from the one with this height and hash.
-    async fn blocks(&mut self, rules: &ChainRules, from: (BlockHeight, Hash), to: BlockHeight) -> Result<Vec<ArchivedBlock>, BackupError>;
+    async fn blocks(
+        &mut self,
+        rules: &ChainRules,
+        from: (BlockHeight, Hash),
+        to: BlockHeight,
+    ) -> Result<Vec<ArchivedBlock>, BackupError>;
 }
 
 impl Blocks for Nodes<'_> {
-    async fn blocks(&mut self, rules: &ChainRules, from: (BlockHeight, Hash), to: BlockHeight) -> Result<Vec<ArchivedBlock>, BackupError> {
+    async fn blocks(
+        &mut self,
+        rules: &ChainRules,
+        from: (BlockHeight, Hash),
+        to: BlockHeight,
+    ) -> Result<Vec<ArchivedBlock>, BackupError> {
         Nodes::blocks(self, rules, from, to).await
     }
 }
@@ -156,7 +166,8 @@ pub(super) async fn extend(
         files.swept_through = files.swept_through.max(swept.get(chain).copied().unwrap_or(0));
     }
     let (revocations, topology, missing) = (trust.to_file(), newer.or(known), Vec::new());
-    let manifest = Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
+    let manifest =
+        Manifest { cluster, tips, shape, topology, revocations, generation, files, missing };
     backup.put_manifest(&manifest)?;
     Ok(manifest)
 }
@@ -185,8 +196,14 @@ pub(super) async fn has_all_blocks(
 }
 
 impl<'a> Run<'a> {
-    pub fn new(backup: &'a Backup, genesis: &Genesis, before: Option<&Manifest>, written: &'a RefCell<Vec<String>>) -> Self {
-        let (tips, files) = before.map(|it| (it.tips.clone(), it.files.clone())).unwrap_or_default();
+    pub fn new(
+        backup: &'a Backup,
+        genesis: &Genesis,
+        before: Option<&Manifest>,
+        written: &'a RefCell<Vec<String>>,
+    ) -> Self {
+        let (tips, files) =
+            before.map(|it| (it.tips.clone(), it.files.clone())).unwrap_or_default();
         let generation = before.map_or(1, |it| it.generation.saturating_add(1));
         let (genesis, (rules, epochs, goals, gone)) = (genesis.clone(), Default::default());
         Self { backup, generation, files, written, genesis, rules, epochs, tips, goals, gone }
@@ -207,7 +224,10 @@ impl<'a> Run<'a> {
     }
 
     /// Returns the proof of the added chains.
-    async fn set_goals(&mut self, nodes: &mut Nodes<'_>) -> Result<Option<ShapeProof>, BackupError> {
+    async fn set_goals(
+        &mut self,
+        nodes: &mut Nodes<'_>,
+    ) -> Result<Option<ShapeProof>, BackupError> {
         let (first, hf_chain) = (self.genesis.clone(), self.genesis.hf_chain());
         let shape = nodes.shape(&first).await?;
         let view = nodes.epochs(hf_chain, |epochs| epochs.awaited.is_none()).await?;

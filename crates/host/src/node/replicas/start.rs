@@ -111,7 +111,9 @@ impl ReplicaStarter {
         let mut prepared = Vec::new();
         for ((wired, restored), hosted) in wired.into_iter().zip(restored).zip(hosted) {
             let is_configured = self.checked.keys.configured(hosted.place).is_some();
-            if let Some(error) = restored.as_ref().err().filter(|it| !is_configured && it.is_damage()) {
+            if let Some(error) =
+                restored.as_ref().err().filter(|it| !is_configured && it.is_damage())
+            {
                 self.storage.database.note_damage(&error.to_string());
             }
             match restored {

@@ -69,7 +69,8 @@ fn damage_in_each_kind_of_file_is_repaired_or_cured_by_a_rebuild() {
         cluster.stop(node);
         let database = Database::open(&data.join("database"), DatabaseLimits::default()).unwrap();
         let last = database.checkpoints().height(CHAIN).unwrap().get();
-        let is_whole = (1..=last).all(|at| database.check_block(CHAIN, BlockHeight::new(at)).is_ok());
+        let is_whole =
+            (1..=last).all(|at| database.check_block(CHAIN, BlockHeight::new(at)).is_ok());
         drop(database);
         cluster.start(node);
         cluster.wait_until_ready();

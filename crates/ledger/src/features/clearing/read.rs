@@ -140,7 +140,8 @@ impl Ledger {
     #[must_use]
     pub fn has_settlement_agent(&self) -> bool {
         let house = self.clearing_house();
-        house.is_some_and(|house| house.schemes.rows().iter().any(|it| it.backing.agent().is_some()))
+        house
+            .is_some_and(|house| house.schemes.rows().iter().any(|it| it.backing.agent().is_some()))
     }
 
     /// `None` if only the HF chain can answer.

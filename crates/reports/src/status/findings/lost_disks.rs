@@ -6,7 +6,8 @@ use tributary_service::status::RECOVERS;
 use super::Finding;
 use crate::status::view::{ChainView, ClusterView, ReplicaView};
 
-pub const IF_LOST: &str = " If their disks are lost, waiting cannot help: see `tributary backup salvage --help`.";
+pub const IF_LOST: &str =
+    " If their disks are lost, waiting cannot help: see `tributary backup salvage --help`.";
 
 /// The validators of a chain that has lost a disk, and lacks a quorum.
 struct Disks<'a> {
@@ -24,8 +25,10 @@ pub fn is_lost(view: &ClusterView, chain: &ChainView) -> bool {
 /// The voters, and those that would vote but for a lost disk.
 pub fn seats<'a>(view: &ClusterView, chain: &'a ChainView) -> Vec<&'a ReplicaView> {
     let has_seat = |replica: &&ReplicaView| {
-        let is_listed = chain.ledger.as_ref().is_none_or(|it| it.validators.contains(&replica.validator));
-        chain.voters().any(|it| it.validator == replica.validator) || is_listed && is_empty(view, chain, replica)
+        let is_listed =
+            chain.ledger.as_ref().is_none_or(|it| it.validators.contains(&replica.validator));
+        chain.voters().any(|it| it.validator == replica.validator)
+            || is_listed && is_empty(view, chain, replica)
     };
     chain.replicas.iter().filter(has_seat).collect()
 }
@@ -34,16 +37,26 @@ pub fn of(view: &ClusterView, of: &ChainView) -> Option<Finding> {
     let (chain, Disks { all, quorum, lost, silent }) = (of.chain, disks(view, of)?);
     let (next, command) = if !silent.is_empty() {
         let silent = silent.join(", ");
-        (format!(". It needs {quorum} intact ones: start or reconnect {silent}.{IF_LOST}"), "tributary status")
+        (
+            format!(". It needs {quorum} intact ones: start or reconnect {silent}.{IF_LOST}"),
+            "tributary status",
+        )
     } else if of.is_spare {
-        (format!(". If it never had accounts, run `tributary chains cancel {chain} --lost`."), "tributary status")
+        (
+            format!(". If it never had accounts, run `tributary chains cancel {chain} --lost`."),
+            "tributary status",
+        )
     } else {
         let next = ", so waiting cannot help. Unless you can mount one of them again, the cluster needs a \
             restore. Stop routers and relays now. Keep nodes and observers running: `backup salvage` saves \
             their blocks.";
         (next.to_owned(), "tributary recovery start")
     };
-    let text = format!("chain {chain} has lost {} of its {all} disks ({}){next}", lost.len(), lost.join(", "));
+    let text = format!(
+        "chain {chain} has lost {} of its {all} disks ({}){next}",
+        lost.len(),
+        lost.join(", ")
+    );
     Some(Finding::error(format!("commits {chain}"), text).with_command(command))
 }
 
@@ -65,7 +78,8 @@ fn disks<'a>(view: &ClusterView, chain: &'a ChainView) -> Option<Disks<'a>> {
 fn is_empty(view: &ClusterView, chain: &ChainView, replica: &ReplicaView) -> bool {
     let Some(process) = view.process(&replica.node) else { return false };
     let recovers = format!("chain {} {RECOVERS}", chain.chain);
-    let is_led = chain.engine.kind.is_raft() && replica.report.as_ref().is_some_and(|it| it.leader.is_some());
+    let is_led = chain.engine.kind.is_raft()
+        && replica.report.as_ref().is_some_and(|it| it.leader.is_some());
     let mut own = process.status.iter().flat_map(|it| &it.findings);
     (!is_led && process.reasons.iter().any(|it| it.starts_with(&recovers)))
         || (process.node().is_none() && own.any(|it| it.cure == Some(Cure::Rebuild)))

@@ -59,8 +59,10 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
         let count = if now == 1 { "1 validator".to_owned() } else { format!("{now} validators") };
         let text = format!("chain {chain} has {count} where it had {most}: one fault stops it.");
         let add = format!("tributary validators add --chain {chain}");
-        findings
-            .push(Finding::warning(format!("validators {chain}"), format!("{text} Run `{add}`.")).with_command(add));
+        findings.push(
+            Finding::warning(format!("validators {chain}"), format!("{text} Run `{add}`."))
+                .with_command(add),
+        );
     }
     let is_placed = |number: &&u16| view.replicas.iter().any(|it| it.validator == **number);
     let placed = ledger.validators.iter().filter(is_placed).count();

@@ -394,10 +394,12 @@ fn only_a_chain_that_has_lost_too_many_disks_is_told_to_restore() {
         (3, 1, 1, "It needs 2 intact ones: start or reconnect b."),
         (3, 1, 0, "Its replicas give their reasons below."),
     ] {
-        let mut view = view_of(&names[..all], (all == 4).then_some(0), RouterAnswers::default(), |_, _| {});
+        let mut view =
+            view_of(&names[..all], (all == 4).then_some(0), RouterAnswers::default(), |_, _| {});
         view.chains[0].commits = false;
         for process in &mut view.processes[..empty] {
-            process.reasons = vec!["chain 1 recovers from a lost disk and has 0 entries".to_owned()];
+            process.reasons =
+                vec!["chain 1 recovers from a lost disk and has 0 entries".to_owned()];
         }
         for (at, replica) in view.chains[0].replicas[..empty + silent].iter_mut().enumerate() {
             replica.report = (at < empty).then(ReplicaReport::default);

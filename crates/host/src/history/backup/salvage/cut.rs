@@ -47,7 +47,9 @@ impl Cut {
                 for (peer, all) in &needs.0 {
                     let unmet = all.partition_point(|it| it.needed > self.ceilings[peer]);
                     unsure.extend((unmet == NEEDS_MAX).then_some(*chain));
-                    if let Some(need) = all[..unmet].last().filter(|it| it.block <= self.ceilings[chain]) {
+                    if let Some(need) =
+                        all[..unmet].last().filter(|it| it.block <= self.ceilings[chain])
+                    {
                         self.ceilings.insert(*chain, below(need.block));
                         self.causes.insert(*chain, *need);
                         has_fallen = true;
@@ -76,7 +78,8 @@ mod tests {
             for &byte in blake3::hash(&seed.to_le_bytes()).as_bytes() {
                 let at = usize::from(byte);
                 let (chain, peer) = (chains[at % 3], chains[(at + 1 + at / 3 % 2) % 3]);
-                let needed = BlockHeight::new(tops[&peer].get().saturating_sub(u64::from(byte / 100)));
+                let needed =
+                    BlockHeight::new(tops[&peer].get().saturating_sub(u64::from(byte / 100)));
                 let block = tops[&chain].next();
                 tops.insert(chain, block);
                 all.push((chain, Need { block, peer, needed }));
@@ -87,7 +90,8 @@ mod tests {
             while !unsure.is_empty() {
                 for chain in unsure {
                     let mut needs = Needs::default();
-                    let own = all.iter().filter(|it| it.0 == chain && it.1.block <= cut.ceilings[&chain]);
+                    let own =
+                        all.iter().filter(|it| it.0 == chain && it.1.block <= cut.ceilings[&chain]);
                     own.rev().for_each(|it| needs.note(it.1));
                     cut.needs.insert(chain, needs);
                 }

@@ -38,8 +38,12 @@ struct Search<'s, 'a, 'b> {
 }
 
 /// Writes the files. Returns what each active chain may lack.
-pub(super) async fn copy(run: &mut Run<'_>, survivors: &mut Survivors<'_>) -> Result<Vec<String>, BackupError> {
-    let chains: BTreeSet<_> = all_chains(&run.genesis).filter(|it| !run.gone.contains(it)).collect();
+pub(super) async fn copy(
+    run: &mut Run<'_>,
+    survivors: &mut Survivors<'_>,
+) -> Result<Vec<String>, BackupError> {
+    let chains: BTreeSet<_> =
+        all_chains(&run.genesis).filter(|it| !run.gone.contains(it)).collect();
     let mut search = Search { run, survivors, chains: BTreeMap::new(), cut: Cut::default() };
     for &chain in &chains {
         let highest = search.survivors.of(chain).iter().map(|it| it.executed).max();
@@ -61,10 +65,17 @@ pub(super) async fn copy(run: &mut Run<'_>, survivors: &mut Survivors<'_>) -> Re
 }
 
 impl Search<'_, '_, '_> {
-    async fn find_top(&mut self, chain: ChainId, limit: BlockHeight, gap: Option<String>) -> Result<(), BackupError> {
+    async fn find_top(
+        &mut self,
+        chain: ChainId,
+        limit: BlockHeight,
+        gap: Option<String>,
+    ) -> Result<(), BackupError> {
         let (floor, mut tips) = (self.run.height_of(chain), Vec::new());
         for survivor in self.survivors.of(chain) {
-            if let Some(top) = survivor.top(&self.run.rules[&chain], &self.run.epochs, (floor, limit)).await? {
+            if let Some(top) =
+                survivor.top(&self.run.rules[&chain], &self.run.epochs, (floor, limit)).await?
+            {
                 tips.push((survivor.name.clone(), top));
             }
         }
@@ -81,7 +92,11 @@ impl Search<'_, '_, '_> {
                 Ok(delivered) => {
                     for (peer, tip) in delivered {
                         self.cut.ceilings.insert(peer, tip.header.height);
-                        self.chains.entry(peer).or_default().tips.push((format!("chain {chain}"), tip));
+                        self.chains
+                            .entry(peer)
+                            .or_default()
+                            .tips
+                            .push((format!("chain {chain}"), tip));
                         pending.insert(peer);
                     }
                 }
@@ -103,34 +118,39 @@ impl Search<'_, '_, '_> {
     async fn scan(&mut self, chain: ChainId) -> Result<BTreeMap<ChainId, Tip>, BackupError> {
         let (run, chains, ceilings) = (&*self.run, &self.chains, &self.cut.ceilings);
         tracing::info!("chain {chain} is read from block {} down", ceilings[&chain]);
-        let weak: Vec<_> = chains.keys().copied().filter(|it| self.survivors.minority(*it).is_some()).collect();
+        let weak: Vec<_> =
+            chains.keys().copied().filter(|it| self.survivors.minority(*it).is_some()).collect();
         let (mut needs, mut delivered) = (Needs::default(), BTreeMap::<ChainId, Tip>::new());
         let (own, mut unread) = (&chains[&chain], ceilings[&chain]);
-        let scanned = own.descend(run, self.survivors, |served| {
-            let block = served.header.height;
-            unread = below(block);
-            let body = Body::decode_up_to_batches(&mut Reader::new(&served.body)).map_err(invalid(chain))?;
-            for delivery in body.deliveries.into_iter().filter(|_| block <= ceilings[&chain]) {
-                let (header, certificate) = (delivery.header, Certificate::new(delivery.certificate.votes));
-                let (peer, needed) = (header.chain, header.height);
-                if !chains.contains_key(&peer) || run.epochs.check(&header).is_err() {
-                    continue;
-                }
-                let known = delivered.get(&peer).map_or(ceilings[&peer], |it| it.header.height);
-                match run.rules[&peer].check_certificate(&header, &certificate) {
-                    Ok(()) if needed > known && needed <= chains[&peer].limit => {
-                        delivered.insert(peer, Tip { header, certificate });
+        let scanned = own
+            .descend(run, self.survivors, |served| {
+                let block = served.header.height;
+                unread = below(block);
+                let body = Body::decode_up_to_batches(&mut Reader::new(&served.body))
+                    .map_err(invalid(chain))?;
+                for delivery in body.deliveries.into_iter().filter(|_| block <= ceilings[&chain]) {
+                    let (header, certificate) =
+                        (delivery.header, Certificate::new(delivery.certificate.votes));
+                    let (peer, needed) = (header.chain, header.height);
+                    if !chains.contains_key(&peer) || run.epochs.check(&header).is_err() {
+                        continue;
                     }
-                    Ok(()) => {}
-                    // The lost blocks may have changed the validators.
-                    Err(CertificateError::WrongSet { .. }) if weak.contains(&peer) => {}
-                    // It is forged, so the chain has refused it too.
-                    Err(_) => continue,
+                    let known = delivered.get(&peer).map_or(ceilings[&peer], |it| it.header.height);
+                    match run.rules[&peer].check_certificate(&header, &certificate) {
+                        Ok(()) if needed > known && needed <= chains[&peer].limit => {
+                            delivered.insert(peer, Tip { header, certificate });
+                        }
+                        Ok(()) => {}
+                        // The lost blocks may have changed the validators.
+                        Err(CertificateError::WrongSet { .. }) if weak.contains(&peer) => {}
+                        // It is forged, so the chain has refused it too.
+                        Err(_) => continue,
+                    }
+                    needs.note(Need { block, peer, needed });
                 }
-                needs.note(Need { block, peer, needed });
-            }
-            Ok(true)
-        }).await;
+                Ok(true)
+            })
+            .await;
         self.chains.entry(chain).or_default().unread = unread;
         self.cut.needs.insert(chain, needs);
         scanned.map(|()| delivered)
@@ -140,10 +160,13 @@ impl Search<'_, '_, '_> {
     async fn set_goal(&mut self, chain: ChainId) -> Result<(), BackupError> {
         let (own, ceiling, mut goal) = (&self.chains[&chain], self.cut.ceilings[&chain], None);
         own.descend(self.run, self.survivors, |ArchivedBlock { header, certificate, .. }| {
-            let known = own.tips.iter().find(|it| it.1.header == header).map(|it| it.1.certificate.clone());
-            goal = certificate.or(known).filter(|_| header.height <= ceiling).map(|it| (header, it));
+            let known =
+                own.tips.iter().find(|it| it.1.header == header).map(|it| it.1.certificate.clone());
+            goal =
+                certificate.or(known).filter(|_| header.height <= ceiling).map(|it| (header, it));
             Ok(goal.is_none())
-        }).await?;
+        })
+        .await?;
         let Some((header, certificate)) = goal else { return Ok(()) };
         self.run.raise_goal(header, certificate).map_err(invalid(chain))
     }
@@ -152,15 +175,21 @@ impl Search<'_, '_, '_> {
     async fn describe(&mut self, chain: ChainId) -> Result<String, BackupError> {
         let (own, tip, mut dropped) = (&self.chains[&chain], self.run.height_of(chain), 0);
         own.descend(self.run, self.survivors, |block| {
-            dropped += decode_exact::<BlockOutcomes>(&block.outcomes).map_err(invalid(chain))?.receipts.len();
+            dropped += decode_exact::<BlockOutcomes>(&block.outcomes)
+                .map_err(invalid(chain))?
+                .receipts
+                .len();
             Ok(true)
-        }).await?;
+        })
+        .await?;
         let mut parts = vec![match self.cut.causes.get(&chain) {
             Some(Need { block, peer, needed }) => format!(
                 "chain {chain} is cut back to block {tip}, because block {block} needs block {needed} of \
                  chain {peer}. Requests that this drops: {dropped}"
             ),
-            None => format!("chain {chain} ends with block {tip}, and lacks what was paid after it"),
+            None => {
+                format!("chain {chain} ends with block {tip}, and lacks what was paid after it")
+            }
         }];
         parts.extend(own.gap.as_ref().map(|gap| format!("It has a gap: {gap}")));
         let top = own.tips.last().map_or(tip, |it| it.1.header.height);
@@ -169,7 +198,9 @@ impl Search<'_, '_, '_> {
             parts.push(format!("Later blocks that no survivor gave with a certificate: {count}"));
         }
         if let Some((found, all)) = self.survivors.minority(chain) {
-            parts.push(format!("{found} of {all} replicas had data, so later payments may be missing"));
+            parts.push(format!(
+                "{found} of {all} replicas had data, so later payments may be missing"
+            ));
         }
         Ok(parts.join(". "))
     }
@@ -184,14 +215,19 @@ impl Remains {
         mut visit: impl FnMut(ArchivedBlock) -> Result<bool, BackupError>,
     ) -> Result<(), BackupError> {
         let Some((source, Tip { header: top, .. })) = self.tips.last() else { return Ok(()) };
-        let (chain, rules, lowest) = (top.chain, &run.rules[&top.chain], run.height_of(top.chain).next());
+        let (chain, rules, lowest) =
+            (top.chain, &run.rules[&top.chain], run.height_of(top.chain).next());
         let mut next = (top.height, rules.hash(top));
         while next.0 >= lowest {
             for block in survivors.blocks(rules, next, lowest).await? {
                 let height = block.header.height;
-                let fork = self.tips.iter().find(|it| it.1.header.height == height && it.1.header != block.header);
+                let fork = self
+                    .tips
+                    .iter()
+                    .find(|it| it.1.header.height == height && it.1.header != block.header);
                 if let Some((other, _)) = fork {
-                    let fork = format!("{source} and {other} differ in block {height} of chain {chain}");
+                    let fork =
+                        format!("{source} and {other} differ in block {height} of chain {chain}");
                     return Err(BackupError::Disagreement(fork));
                 }
                 next = (below(height), block.header.parent);

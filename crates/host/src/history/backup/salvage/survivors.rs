@@ -70,11 +70,15 @@ impl<'a> Survivors<'a> {
             credentials.trust().follow(genesis);
             let endpoint = Endpoint::client(credentials).map_err(system)?.with_typed_errors();
             let nodes = topology.nodes.iter().map(|it| (&it.name, it.address, RoleKind::Node));
-            let observers = topology.observers.iter().map(|it| (&it.name, it.address, RoleKind::Auditor));
-            let all = nodes.chain(observers.filter(|_| credentials.identity().role == Role::Auditor));
+            let observers =
+                topology.observers.iter().map(|it| (&it.name, it.address, RoleKind::Auditor));
+            let all =
+                nodes.chain(observers.filter(|_| credentials.identity().role == Role::Auditor));
             let links = all
                 .filter(|it| !without.contains(it.0))
-                .map(|(name, address, role)| (name.clone(), endpoint.connect(address, Expected::named(role, name))))
+                .map(|(name, address, role)| {
+                    (name.clone(), endpoint.connect(address, Expected::named(role, name)))
+                })
                 .collect();
             callers.push(Caller { credentials, endpoint, links });
         }
@@ -98,7 +102,9 @@ impl<'a> Survivors<'a> {
                 let own = it.credentials.identity();
                 own.role == Role::Auditor || hosts(self.topology, own, chain)
             };
-            for (name, link) in self.callers.iter().find(may_read).unwrap_or(&self.callers[0]).links.clone() {
+            for (name, link) in
+                self.callers.iter().find(may_read).unwrap_or(&self.callers[0]).links.clone()
+            {
                 let node = Node::new(chain, link, self.topology.node(&name).is_none());
                 questions.push(async move { (chain, Survivor::find(&name, &node).await, name) });
             }
@@ -107,12 +113,17 @@ impl<'a> Survivors<'a> {
         self.warnings.clear();
         for (chain, found, name) in join_all(questions).await {
             let problem = match &found {
-                Ok(Some(it)) if it.node.is_old() => Some("is too old to tell all that it has. Upgrade it".to_owned()),
+                Ok(Some(it)) if it.node.is_old() => {
+                    Some("is too old to tell all that it has. Upgrade it".to_owned())
+                }
                 Ok(_) => None,
-                Err(reason) => Some(format!("did not answer: {reason}. If it still has its data, start it")),
+                Err(reason) => {
+                    Some(format!("did not answer: {reason}. If it still has its data, start it"))
+                }
             };
             if let Some(problem) = problem {
-                let warning = format!("{name} {problem}, and repeat this command before you restore");
+                let warning =
+                    format!("{name} {problem}, and repeat this command before you restore");
                 self.warnings.insert(name, warning);
             }
             self.chains.entry(chain).or_default().extend(found.ok().flatten());
@@ -126,20 +137,28 @@ impl<'a> Survivors<'a> {
     /// How many replicas have data, and how many there are, unless that is a majority.
     pub fn minority(&self, chain: ChainId) -> Option<(usize, usize)> {
         let all = self.topology.nodes_of(chain);
-        let found = self.of(chain).iter().filter(|it| all.iter().any(|(_, node)| node.name == it.name));
+        let found =
+            self.of(chain).iter().filter(|it| all.iter().any(|(_, node)| node.name == it.name));
         Some((found.count(), all.len())).filter(|(found, all)| *found < majority(*all))
     }
 
     /// `None` if no node could tell its revocations.
     pub fn trust(&self) -> Option<&Trust> {
-        let has_node = self.chains.values().flatten().any(|it| self.topology.node(&it.name).is_some());
+        let has_node =
+            self.chains.values().flatten().any(|it| self.topology.node(&it.name).is_some());
         has_node.then(|| self.callers[0].credentials.trust())
     }
 
     /// The word of the highest survivor above `floor`. It has no proof.
     pub async fn added(&self, hf_chain: ChainId, floor: BlockHeight) -> Option<Vec<AddedChain>> {
-        let highest = self.of(hf_chain).iter().filter(|it| it.executed > floor).max_by_key(|it| it.executed)?;
-        let AnswerValue::Shape(shape) = highest.node.query(Query::Shape).await.ok()?.value else { return None };
+        let highest = self
+            .of(hf_chain)
+            .iter()
+            .filter(|it| it.executed > floor)
+            .max_by_key(|it| it.executed)?;
+        let AnswerValue::Shape(shape) = highest.node.query(Query::Shape).await.ok()?.value else {
+            return None;
+        };
         shape.map(|it| it.added)
     }
 
@@ -153,7 +172,11 @@ impl<'a> Survivors<'a> {
     pub fn epochs(&self) -> Result<Epochs, BackupError> {
         let told = self.chains.values().flatten().map(|it| (it.name.as_str(), &it.epochs));
         agreed(told.collect())?.ok_or_else(|| {
-            let reasons = self.warnings.values().map(String::as_str).chain(["none that was asked has a block"]);
+            let reasons = self
+                .warnings
+                .values()
+                .map(String::as_str)
+                .chain(["none that was asked has a block"]);
             BackupError::NoSurvivor(reasons.collect::<Vec<_>>().join("; "))
         })
     }
@@ -208,7 +231,8 @@ impl Survivor {
     /// `None` if the process has no block of the chain.
     async fn find(name: &str, node: &Node) -> Result<Option<Self>, String> {
         let began = Instant::now();
-        let wait = |reason: &str| if reason.contains("is starting") { START_WAIT } else { RETRY_WAIT };
+        let wait =
+            |reason: &str| if reason.contains("is starting") { START_WAIT } else { RETRY_WAIT };
         loop {
             match Self::ask(name, node.clone()).await {
                 Err(reason) if node.is_unknown_chain(&reason) => return Ok(None),
@@ -225,8 +249,13 @@ impl Survivor {
         }
         let (successions, epochs) = match node.is_old() {
             true => (Vec::new(), Epochs::default()),
-            false => match (node.query(Query::Validators).await?.value, node.query(Query::Epochs).await?.value) {
-                (AnswerValue::Validators(view), AnswerValue::Epochs(it)) => (view.validators.successions, it.epochs),
+            false => match (
+                node.query(Query::Validators).await?.value,
+                node.query(Query::Epochs).await?.value,
+            ) {
+                (AnswerValue::Validators(view), AnswerValue::Epochs(it)) => {
+                    (view.validators.successions, it.epochs)
+                }
                 _ => return Err(WRONG_KIND.into()),
             },
         };
@@ -234,7 +263,11 @@ impl Survivor {
     }
 
     /// At least one block, unchecked.
-    async fn blocks(&self, from: BlockHeight, to: BlockHeight) -> Result<Vec<ArchivedBlock>, String> {
+    async fn blocks(
+        &self,
+        from: BlockHeight,
+        to: BlockHeight,
+    ) -> Result<Vec<ArchivedBlock>, String> {
         let blocks = match self.node.blocks(to..=from).await {
             // One damaged block fails the whole reply.
             Err(_) if to < from => self.node.blocks(from..=from).await?,
@@ -255,12 +288,20 @@ impl Survivor {
             let blocks = match self.blocks(height, floor.next()).await {
                 Ok(blocks) => blocks,
                 Err(reason) if reason.contains("may not read") => {
-                    let reason = format!("{}: {reason}. Name a node of this chain with `--as-node`", self.name);
+                    let reason = format!(
+                        "{}: {reason}. Name a node of this chain with `--as-node`",
+                        self.name
+                    );
                     return Err(BackupError::Unavailable { chain, reason });
                 }
                 Err(reason) => {
-                    tracing::warn!("{} does not give block {height} of chain {chain}: {reason}", self.name);
-                    height = before_gap(floor, height, async |it| self.blocks(it, it).await.is_ok()).await;
+                    tracing::warn!(
+                        "{} does not give block {height} of chain {chain}: {reason}",
+                        self.name
+                    );
+                    height =
+                        before_gap(floor, height, async |it| self.blocks(it, it).await.is_ok())
+                            .await;
                     Vec::new()
                 }
             };
@@ -309,7 +350,8 @@ mod tests {
     #[test]
     fn the_last_block_before_a_gap_is_found() {
         for last in (3..20).map(BlockHeight::new) {
-            let found = before_gap(BlockHeight::new(3), BlockHeight::new(20), async |it| it <= last);
+            let found =
+                before_gap(BlockHeight::new(3), BlockHeight::new(20), async |it| it <= last);
             assert_eq!(found.now_or_never(), Some(last));
         }
     }

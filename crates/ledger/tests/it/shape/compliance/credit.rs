@@ -234,7 +234,7 @@ fn other_claims_do_not_starve_an_order_on_credit() {
         it.allow_credit(dan, 80);
         let order = || transaction(ann, &[on_credit(dan, ann, 80)]);
         assert_eq!(it.world.transact_all(ONE, &[order()]), [FloatTooLow]);
-        let is_booked = (0..8).any(|_| {
+        let is_booked = (0..CLAIM_ROUNDS).any(|_| {
             it.world.settle();
             let rival = if is_plain { leg(dan, ann, 5) } else { on_credit(dan, ann, 200) };
             let both = [transaction(ann, &[rival]), order()];
@@ -255,7 +255,7 @@ fn an_order_claims_again_at_once_when_a_smaller_one_has_spent_of_its_grant() {
     let order = |minor| transaction(ann, &[on_credit(dan, ann, minor)]);
     assert_eq!(it.world.transact_all(ONE, &[order(80)]), [FloatTooLow]);
     let requested = |it: &Wallets| it.world.ledger(ONE).proxy(&dan).unwrap().requested;
-    let is_granted = (0..8).any(|_| {
+    let is_granted = (0..CLAIM_ROUNDS).any(|_| {
         it.world.settle();
         requested(&it).is_none()
     });
