@@ -13,7 +13,7 @@ x-process: &process
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  environment: {STATE_DIRECTORY: /var/lib/tributary}
+  environment: {STATE_DIRECTORY: /var/lib/tributary, TMPDIR: /var/lib/tributary}
   ulimits: {nofile: 65536}
   volumes:
     - configuration:/etc/tributary:ro

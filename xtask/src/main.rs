@@ -61,7 +61,7 @@ enum Task {
         #[arg(long)]
         once: bool,
     },
-    /// Build `tributary` as an archive and as a Debian package
+    /// Build `tributary` as an archive, a Debian package and a container image
     Package(package::Options),
     /// Run the tests that need only what the demo needs
     Test(test::Options),

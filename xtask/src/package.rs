@@ -1,10 +1,11 @@
-//! `cargo xtask package`: `tributary` as an archive and as a Debian package.
+//! `cargo xtask package`: `tributary` as an archive, a Debian package and a container image.
 //!
-//! Both have the same files: the program, a link to it for each program that it replaced, the light
-//! verifier, the systemd units, manual pages, shell completions, the licence, the manual and an example
-//! configuration. The archive works wherever it is unpacked. Debian's own tools build the Debian
-//! package, because cargo-deb would have to be compiled first.
+//! The first two have the same files: the program, a link to it for each program that it replaced,
+//! the light verifier, the systemd units, manual pages, shell completions, the licence, the manual
+//! and an example configuration. The archive works wherever it is unpacked. Debian's own tools build
+//! the Debian package, because cargo-deb would have to be compiled first.
 
+mod image;
 mod version;
 
 use std::collections::BTreeMap;
@@ -12,11 +13,11 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
 use crate::command::{self, target_dir};
-use crate::needs::system::is_program;
+use crate::needs::system::{is_program, is_root};
 use crate::repository::Repository;
 use crate::tally::Tally;
 use crate::{manual, needs, setup, tidy};
@@ -44,23 +45,28 @@ const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
 const COMPRESSION: u8 = 6;
 const TRIAL_COMPRESSION: u8 = 1;
 
+/// The exit code of a test script that this machine cannot run. Its last line says why.
+const REFUSED: i32 = 77;
+const SCRIPT_TIME_MAX: &str = "600s";
+
 struct Packages {
     archive: PathBuf,
     /// `None` if Debian's tools are missing.
     debian: Option<PathBuf>,
+    image: Option<PathBuf>,
 }
 
 #[derive(Args)]
 pub struct Options {
-    /// Also unpack both packages in a temporary folder and try them there
+    /// Also unpack the packages in a temporary folder and try them there
     #[arg(long)]
     check: bool,
 }
 
-/// Builds the program and both packages.
+/// Builds the program and the packages.
 pub fn run(options: &Options) -> Result<()> {
     setup::prepare_build()?;
-    needs::provide("package")?;
+    needs::provide(if options.check { "package" } else { "pack" })?;
     command::run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
     let mut tally = Tally::default();
     let packages = create(COMPRESSION, &mut tally)?;
@@ -68,13 +74,13 @@ pub fn run(options: &Options) -> Result<()> {
         try_outside(&packages, &mut tally)?;
     }
     tally.omissions.iter().for_each(|omission| println!("left out {omission}"));
-    for package in [Some(&packages.archive), packages.debian.as_ref()].into_iter().flatten() {
+    for package in [Some(packages.archive), packages.debian, packages.image].into_iter().flatten() {
         println!("{}", package.display());
     }
     Ok(())
 }
 
-/// Packs the program that is already built, and tries both packages outside the checkout.
+/// Packs the program that is already built, and tries the packages outside the checkout.
 pub fn check(tally: &mut Tally) -> Result<()> {
     try_outside(&create(TRIAL_COMPRESSION, tally)?, tally)
 }
@@ -87,7 +93,12 @@ fn try_outside(packages: &Packages, tally: &mut Tally) -> Result<()> {
     let mut tar = command::program("tar");
     tar.args(["--extract", "--strip-components=1", "--directory"]).arg(&unpacked);
     command::run(tar.arg("--file").arg(&packages.archive))?;
-    try_installed(&unpacked, tally).context("the archive")?;
+    try_installed(&unpacked).context("the archive")?;
+    let shown = command::read(installed(&unpacked, "tributary").args(["demo", "--once"]))?;
+    ensure!(shown.contains("The books of 4 chains balance."), "the demo showed only: {shown}");
+    if let Some(image) = &packages.image {
+        try_script("image", &[image, &folder.join("image")], &["umoci", "jq", "ip"], tally)?;
+    }
     let Some(debian) = &packages.debian else { return Ok(()) };
     let field =
         |name| command::read(command::program("dpkg-deb").arg("--field").arg(debian).arg(name));
@@ -98,7 +109,29 @@ fn try_outside(packages: &Packages, tally: &mut Tally) -> Result<()> {
     }
     let extracted = folder.join("debian");
     command::run(command::program("dpkg-deb").arg("--extract").arg(debian).arg(&extracted))?;
-    try_installed(&extracted.join("usr"), tally).context("the Debian package")
+    try_installed(&extracted.join("usr")).context("the Debian package")?;
+    let tools = ["mmdebstrap", "systemd-nspawn", "pgrep"];
+    try_script("systemd", &[debian, &folder.join("hosts"), &command::tools_dir()?], &tools, tally)
+}
+
+/// Runs a test of `tests/package`, and shows its output only if it fails.
+fn try_script(name: &str, arguments: &[&Path], tools: &[&str], tally: &mut Tally) -> Result<()> {
+    let script = format!("tests/package/{name}.sh");
+    if !is_root() || !tools.iter().all(|tool| is_program(tool)) {
+        tally.skip(format!("{script}: it needs root, {}", tools.join(", ")));
+        return Ok(());
+    }
+    let mut bash = command::program("timeout");
+    let output = bash.args([SCRIPT_TIME_MAX, "bash", &script]).args(arguments).output()?;
+    let (status, log) = (output.status, [output.stdout, output.stderr].concat());
+    let log = String::from_utf8_lossy(&log);
+    if status.code() == Some(REFUSED) {
+        tally.skip(format!("{script}: {}", log.lines().next_back().unwrap_or_default()));
+    } else if !status.success() {
+        eprint!("{log}");
+        bail!("{script} ended with {status}");
+    }
+    Ok(())
 }
 
 fn create(compression: u8, tally: &mut Tally) -> Result<Packages> {
@@ -123,16 +156,22 @@ fn create(compression: u8, tally: &mut Tally) -> Result<Packages> {
     tar.args(["--create", "--sort=name", "--owner=0", "--group=0", "--file"]);
     command::run(tar.arg(&archive).arg("--directory").arg(&folder).arg(&name))?;
 
+    let mut image = None;
+    match image::check_machine() {
+        Ok(()) => image = Some(image::create(&files, &version, compression).context("the image")?),
+        Err(missing) => tally.skip(format!("the image: {missing}")),
+    }
+
     if !is_program("dpkg-shlibdeps") {
         tally.skip("the Debian package: it needs dpkg-dev".to_owned());
-        return Ok(Packages { archive, debian: None });
+        return Ok(Packages { archive, debian: None, image });
     }
     let root = folder.join("root");
     fs::create_dir(&root)?;
     fs::rename(&files, root.join("usr"))?;
     let debian = create_debian(&root, &version, compression)?;
     fs::remove_dir_all(&root)?;
-    Ok(Packages { archive, debian: Some(debian) })
+    Ok(Packages { archive, debian: Some(debian), image })
 }
 
 /// Writes all files below `prefix`, which stands for `/usr` or `/usr/local`.
@@ -173,8 +212,7 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
 
 fn create_debian(root: &Path, version: &str, compression: u8) -> Result<PathBuf> {
     let (templates, control) = (command::root().join("deploy/debian"), root.join("DEBIAN"));
-    let architecture = command::read(command::program("dpkg").arg("--print-architecture"))?;
-    let architecture = architecture.trim();
+    let architecture = architecture()?;
     let fields = fs::read_to_string(templates.join("control")).context("deploy/debian/control")?;
     fs::create_dir(&control)?;
     let (libraries, programs) = (libraries(root)?, NEEDED.map(|it| it.1).join(", "));
@@ -196,6 +234,10 @@ fn create_debian(root: &Path, version: &str, compression: u8) -> Result<PathBuf>
     Ok(package)
 }
 
+fn architecture() -> Result<String> {
+    Ok(command::read(command::program("dpkg").arg("--print-architecture"))?.trim().to_owned())
+}
+
 /// The packages of the shared libraries that the program needs.
 fn libraries(root: &Path) -> Result<String> {
     // dpkg-shlibdeps needs the description of a source package.
@@ -211,23 +253,22 @@ fn libraries(root: &Path) -> Result<String> {
     Ok(found.to_owned())
 }
 
-fn try_installed(prefix: &Path, tally: &mut Tally) -> Result<()> {
-    let program = |name: &str| {
-        let mut program = command::program(prefix.join("bin").join(name));
-        program.current_dir(prefix).env("TMPDIR", prefix);
-        program
-    };
+fn installed(prefix: &Path, name: &str) -> std::process::Command {
+    let mut program = command::program(prefix.join("bin").join(name));
+    program.current_dir(prefix).env("TMPDIR", prefix);
+    program
+}
+
+fn try_installed(prefix: &Path) -> Result<()> {
+    let program = |name| installed(prefix, name);
     print!("{}", command::read(program("tributary").arg("--version"))?);
     for name in OLD_NAMES.into_iter().chain([VERIFIER]) {
         command::read(program(name).arg("--help"))?;
     }
-    let shown = command::read(program("tributary").args(["demo", "--once"]))?;
-    ensure!(shown.contains("The books of 4 chains balance."), "the demo showed only: {shown}");
     ensure!(prefix.join("share/man/man1/tributary.1").is_file(), "there is no manual page");
     let completions = prefix.join(COMPLETIONS[0].1);
     command::run(command::program("bash").arg("-n").arg(completions))?;
-    check_links(&prefix.join(DOCUMENTS))?;
-    check_unit(prefix, tally)
+    check_links(&prefix.join(DOCUMENTS))
 }
 
 fn check_links(documents: &Path) -> Result<()> {
@@ -241,18 +282,4 @@ fn check_links(documents: &Path) -> Result<()> {
     let broken = tidy::links::check(&Repository::new(files, Vec::new()));
     ensure!(broken.is_empty(), "the manual has broken links: {broken:#?}");
     Ok(())
-}
-
-/// systemd looks for the program in `/usr/bin`, where it is not installed now.
-fn check_unit(prefix: &Path, tally: &mut Tally) -> Result<()> {
-    if !is_program("systemd-analyze") {
-        tally.skip("the systemd unit: it needs systemd-analyze".to_owned());
-        return Ok(());
-    }
-    let text = fs::read_to_string(prefix.join("lib/systemd/system").join(UNIT)).context(UNIT)?;
-    let program = format!("={} run", prefix.join("bin/tributary").display());
-    let unit = prefix.join("tributary@router.service");
-    fs::write(&unit, text.replace("=tributary run", &program))?;
-    let mut verify = command::program("systemd-analyze");
-    command::run(verify.args(["verify", "--man=no"]).arg(unit))
 }

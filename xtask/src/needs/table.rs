@@ -6,7 +6,9 @@ use super::system::{has_postgres, has_python, is_program};
 const TESTS: &str = "other-tests";
 const SCRIPTS: &[&str] = &["sdks", "pages", "helm"];
 /// The gates whose tools are unpacked from archives.
-const DOWNLOADS: &[&str] = &[TESTS, "helm", "licences", "advisories", "manual", "package"];
+const DOWNLOADS: &[&str] = &[TESTS, "helm", "licences", "advisories", "manual", "package", "pack"];
+/// The gate `package` tries the packages. `pack` stands for only building them.
+const PACKING: &[&str] = &["package", "pack"];
 
 /// Tools are installed in this order.
 pub const NEEDS: &[Need] = &[
@@ -19,7 +21,7 @@ pub const NEEDS: &[Need] = &[
     package("bzip2", "bzip2").wanted_by(&["helm"]),
     package("xz", "xz-utils").wanted_by(&[TESTS]),
     package("openssl", "openssl").required_by(&["helm"]).wanted_by(&[TESTS]),
-    package("tc", "iproute2").wanted_by(&[TESTS, "chaos"]),
+    package("tc", "iproute2").wanted_by(&[TESTS, "chaos", "package"]),
     package("faketime", "faketime").wanted_by(&[TESTS, "chaos"]),
     package("xmllint", "libxml2-utils").wanted_by(&[TESTS]),
     package("nginx", "nginx").wanted_by(&[TESTS]),
@@ -36,8 +38,14 @@ pub const NEEDS: &[Need] = &[
     package("javac", "default-jdk-headless").required_by(&["sdks"]),
     package("chromium", "chromium").required_by(&["pages"]),
     package("valgrind", "valgrind").required_by(&["instructions"]),
-    package("dpkg-shlibdeps", "dpkg-dev").wanted_by(&["package"]),
-    package("systemd-analyze", "systemd").wanted_by(&["package"]),
+    package("dpkg-shlibdeps", "dpkg-dev").wanted_by(PACKING),
+    package("busybox", "busybox").required_by(&["helm"]).wanted_by(PACKING),
+    package("update-ca-certificates", "ca-certificates").wanted_by(PACKING),
+    package("umoci", "umoci").wanted_by(&["package"]),
+    package("jq", "jq").wanted_by(&["package"]),
+    package("pgrep", "procps").wanted_by(&["package"]),
+    package("mmdebstrap", "mmdebstrap").wanted_by(&["package"]),
+    package("systemd-nspawn", "systemd-container").wanted_by(&["package"]),
     cached("the Python tools", Tool::Python).required_by(SCRIPTS).wanted_by(&[TESTS]),
     cached("the Node tools", Tool::Node).required_by(&["sdks", "pages"]),
     cached("duckdb", Tool::Wheel { module: "duckdb_cli" }).wanted_by(&[TESTS]),
@@ -46,7 +54,7 @@ pub const NEEDS: &[Need] = &[
     cached("etcd", Tool::Download(ETCD)).required_by(&["helm"]),
     cached("kube-apiserver", Tool::Download(KUBERNETES)).required_by(&["helm"]),
     cached("kube-controller-manager", Tool::Download(KUBERNETES)).required_by(&["helm"]),
-    cached("mdbook", Tool::Download(MDBOOK)).required_by(&["manual"]).wanted_by(&["package"]),
+    cached("mdbook", Tool::Download(MDBOOK)).required_by(&["manual"]).wanted_by(PACKING),
     cached("cargo-deny", Tool::Crate { version: "0.19.0", prebuilt: Some(CARGO_DENY) })
         .required_by(&["licences", "advisories"]),
     cached("cargo-semver-checks", Tool::Crate { version: "0.51.0", prebuilt: None })
