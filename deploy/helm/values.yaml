@@ -1,8 +1,10 @@
 # The names that `tributary deploy init` was given. Pod RELEASE-0 is the first machine, and reads the
 # Secret RELEASE-NAME. Never reorder this list: the volumes belong to the positions.
 machines: []
+# How many machines have joined since, up to 16 pods in all. Pod RELEASE-N reads the Secret RELEASE-machine-N.
+addedMachines: 0
 
-# Required: an image of deploy/container/Containerfile, such as registry.example/tributary:0.4.0.
+# Required: the image of `cargo xtask package`, such as registry.example/tributary:0.4.0.
 image: ""
 imagePullSecrets: []
 
@@ -35,6 +37,13 @@ resources:
   gateway:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 1Gi}
+  # A checkpoint takes about twice the memory of one chain's state.
+  backup:
+    requests: {cpu: 500m, memory: 2Gi}
+    limits: {memory: 2Gi}
+  observer:
+    requests: {cpu: "1", memory: 2Gi}
+    limits: {memory: 2Gi}
   # The containers that copy files, create data and check the cluster.
   commands:
     requests: {cpu: 100m, memory: 256Mi}
@@ -44,6 +53,8 @@ resources:
 spreadBy: kubernetes.io/hostname
 nodeSelector: {}
 tolerations: []
+# An existing service account for machines, backup and observer, if a cloud role gives access to buckets.
+serviceAccountName: ""
 
 # How long a process may take to answer its first probe, and to stop in order.
 startSeconds: 1800
@@ -60,6 +71,8 @@ external:
   # Required: the networks of the other machines. The HTTP ports have no authentication.
   sourceRanges: []
   annotations: {}
+  # Its controller must support UDP and TCP in one Service. Kubernetes refuses a later change.
+  loadBalancerClass: ""
 
 # Gateways serve the institution of the first machine.
 gateway:
@@ -75,6 +88,26 @@ gateway:
   serviceType: ClusterIP
   storage:
     size: 20Gi
+    className: ""
+
+# The continuous backup runs if it has a Secret, with an auditor's directory and backup.key.
+backup:
+  secret: ""
+  # Either an s3:// URL, or the name of an existing claim, which is mounted at /srv/backup.
+  bucket: ""
+  claim: ""
+  # Further arguments of `tributary backup create`, such as --no-checkpoints.
+  options: []
+  # For the temporary files of checkpoints.
+  storage:
+    size: 100Gi
+    className: ""
+
+# The observer runs if it has a Secret, with the directory of a machine that was admitted in that role.
+observer:
+  secret: ""
+  storage:
+    size: 200Gi
     className: ""
 
 # Both objects need the Prometheus Operator.

@@ -1,11 +1,10 @@
 """Stands in for the scheduler and the kubelet: runs the containers of each pod as plain processes.
 
 Volumes are folders, whose paths replace the mount paths in commands and variables. A pod's
-address is on loopback. There is no image, no isolation and no restart of a container.
+address is on loopback. There is no image, no isolation, no preStop and no restart of a container.
 """
 
 import base64
-import os
 import re
 import socket
 import subprocess
@@ -28,6 +27,7 @@ class Pod:
         self.folder = kubelet.folder / f"{self.name}-{self.uid}"
         self.folder.mkdir()
         self.volumes = {it["name"]: self.make_volume(it) for it in self.spec["volumes"]}
+        self.mount_secrets()
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.is_ready, self.deleted = False, threading.Event()
         self.thread = threading.Thread(target=self.live)
@@ -39,16 +39,28 @@ class Pod:
             found = self.plane.call("GET", f"{CORE}/persistentvolumeclaims/{claim['claimName']}")
             folder = self.kubelet.folder / str(found["metadata"]["uid"])
         folder.mkdir(exist_ok=True)
-        sources = [it["secret"] for it in volume.get("projected", {}).get("sources", [])]
-        if "secret" in volume:
-            sources.append({"name": volume["secret"]["secretName"]})
-        for source in sources:
-            data = self.plane.call("GET", f"{CORE}/secrets/{source['name']}")["data"]
-            for item in source.get("items") or [{"key": key, "path": key} for key in data]:
-                (folder / item["path"]).write_bytes(base64.b64decode(data[item["key"]]))
-                # As with fsGroup, the group can read the file.
-                (folder / item["path"]).chmod(0o440)
         return folder
+
+    def mount_secrets(self) -> None:
+        """Adds the files of new keys, and removes those of deleted ones."""
+        listed = self.plane.call("GET", f"{CORE}/secrets?labelSelector=owner!=helm")["items"]
+        secrets = {it["metadata"]["name"]: it["data"] for it in listed}
+        for volume in self.spec["volumes"]:
+            folder, files = self.volumes[volume["name"]], {}
+            sources = [it["secret"] for it in volume.get("projected", {}).get("sources", [])]
+            sources += [volume["secret"]] if "secret" in volume else []
+            for source in sources:
+                name = source.get("name") or source["secretName"]
+                data = secrets.get(name, {}) if source.get("optional") else secrets[name]
+                for item in source.get("items") or [{"key": key, "path": key} for key in data]:
+                    files[folder / item["path"]] = base64.b64decode(data[item["key"]])
+            present = set(folder.iterdir() if sources else [])
+            for file in present - set(files):
+                file.unlink()
+            for file in set(files) - present:
+                file.write_bytes(files[file])
+                # As with fsGroup, the group can read the file.
+                file.chmod(0o440)
 
     def mapped(self, text: str) -> str:
         containers = self.spec.get("initContainers", []) + self.spec["containers"]
@@ -62,7 +74,7 @@ class Pod:
     def environment(self, container: Any) -> dict[str, str]:
         # The only variable without a value is the pod's name.
         given = {it["name"]: self.mapped(it.get("value", self.name)) for it in container["env"]}
-        return {"PATH": f"{self.kubelet.programs}:{os.environ['PATH']}", **given}
+        return {"PATH": str(self.kubelet.programs), **given}
 
     def start(self, container: Any) -> subprocess.Popen[bytes]:
         words = [self.mapped(word) for word in container["command"]]
@@ -73,14 +85,23 @@ class Pod:
         self.processes[container["name"]] = process
         return process
 
+    def prepare(self, container: Any) -> bool:
+        process = self.start(container)
+        while not self.deleted.wait(PAUSE_SECONDS) and process.poll() is None:
+            self.mount_secrets()
+        return process.returncode == 0
+
     def execute(self, line: str) -> str:
-        """Like `kubectl exec`."""
-        return run(*line.split(), env=self.environment(self.spec["containers"][0]))
+        """Like `kubectl exec`. Other commands of a pipe find the operator's files."""
+        env = self.environment(self.spec["containers"][0])
+        return run("sh", "-o", "pipefail", "-c", self.mapped(line), env=env, cwd=self.plane.folder)
 
     def log(self, container: str) -> str:
         return (self.folder / f"{container}.log").read_text()
 
     def passes(self, container: Any, kind: str) -> bool:
+        if kind not in container:
+            return True
         probe = container[kind].get("httpGet") or container[kind]["tcpSocket"]
         port = next(it["containerPort"] for it in container["ports"] if it["name"] == probe["port"])
         if "path" in probe:
@@ -101,7 +122,7 @@ class Pod:
         binding = {"metadata": {"name": self.name}, "target": {"name": self.name}}
         self.plane.ask("POST", f"{self.path}/binding", binding)
         try:
-            if any(self.start(it).wait() for it in self.spec.get("initContainers", [])):
+            if not all(map(self.prepare, self.spec.get("initContainers", []))):
                 self.report("Pending")
             elif self.spec["restartPolicy"] == "Never":
                 failed = any(self.start(it).wait() for it in self.spec["containers"])

@@ -12,8 +12,9 @@ import tempfile
 import threading
 import time
 import unittest
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from control_plane import CORE, NAMESPACE, ControlPlane, certificate, free_port, request, run, wait
@@ -23,21 +24,24 @@ DEPLOY = Path(__file__).resolve().parents[2] / "deploy"
 CHART = DEPLOY / "helm"
 MACHINES = ["alpha", "bravo", "charlie"]
 PODS = ["tributary-0", "tributary-1", "tributary-2", "tributary-gateway-0"]
-PORT_DISTANCES = [0, 1, 100, 1000, 1001, 1100, 1108, 1200]
+DELTA, OBSERVER, BACKUP = "tributary-3", "tributary-observer-0", "tributary-backup-0"
+ALL_PODS = [*PODS, DELTA, OBSERVER, BACKUP]
+GROWN = "addedMachines=1,observer.secret=observer,backup.secret=auditor,backup.claim=backup"
+PORT_DISTANCES = [0, 1, 100, 300, 1000, 1001, 1100, 1108, 1200, 1300, 1400]
 MONITORING = "monitoring.coreos.com"
 LOG_LINES_SHOWN = 4
 
 
 def address_of(pod: str) -> str:
     """Stands for the pod's name in DNS."""
-    return f"127.0.0.{11 + PODS.index(pod)}" if pod in PODS else "127.0.0.1"
+    return f"127.0.0.{11 + ALL_PODS.index(pod)}" if pod in ALL_PODS else "127.0.0.1"
 
 
 def free_first_port() -> int:
     """Below the range from which the system takes ports for connections."""
     for first in random.sample(range(10_000, 18_000), 100):
         try:
-            for address in map(address_of, PODS):
+            for address in map(address_of, ALL_PODS):
                 for distance in PORT_DISTANCES:
                     for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
                         with socket.socket(type=kind) as probe:
@@ -58,11 +62,16 @@ class Chart(unittest.TestCase):
 
     def start(self, stack: ExitStack) -> None:
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="helm-")))
-        self.tributary = self.folder / "tributary"
+        # The pods have only the programs of the image.
+        programs = self.folder / "bin"
+        programs.mkdir()
+        run(shutil.which("busybox"), "--install", "-s", programs)
+        shutil.copy(DEPLOY / "container/tributary-with-files", programs)
+        self.tributary = programs / "tributary"
         shutil.copy(os.environ["TRIBUTARY"], self.tributary)
         self.first_port, self.api_port, self.paid = free_first_port(), free_port(), 0
         self.plane = ControlPlane(self.folder, stack)
-        self.kubelet = Kubelet(self.plane, self.folder, self.folder, address_of)
+        self.kubelet = Kubelet(self.plane, self.folder, programs, address_of)
         stack.callback(self.kubelet.close)
 
     def run_steps(self) -> None:
@@ -74,6 +83,8 @@ class Chart(unittest.TestCase):
             self.lose_a_volume,
             self.refuse_an_upgrade_while_a_node_is_down,
             self.install_again,
+            self.grow_under_payments,
+            self.hold_the_added_machine,
             self.install_again_without_volumes,
         ):
             print(step.__name__.replace("_", " "), flush=True)
@@ -88,18 +99,24 @@ class Chart(unittest.TestCase):
         data = {key: base64.b64encode(file.read_bytes()).decode() for key, file in files.items()}
         self.plane.call("POST", f"{CORE}/secrets", {"metadata": {"name": name}, "data": data})
 
-    def make_secrets(self) -> None:
-        def deploy(machine: str, line: str) -> None:
-            run(self.tributary, "--cluster", machine, "deploy", *line.split(), cwd=self.folder)
+    def secret_of_folder(self, name: str, folder: str) -> None:
+        self.secret(name, {it.name: it for it in (self.folder / folder).iterdir() if it.is_file()})
 
+    def init(self, name: str, pod: str, options: str = "") -> None:
+        place = f"--address {address_of(pod)} --port {self.first_port}"
+        self.command(f"deploy init {name} {place} {options}", name)
+
+    def join(self, name: str, secret: str) -> None:
+        (self.folder / "unused" / name).mkdir(parents=True)
+        self.command(f"deploy join bundle.json --data unused/{name}", name)
+        self.secret_of_folder(secret, name)
+
+    def make_secrets(self) -> None:
         for name, pod in zip(MACHINES, PODS, strict=False):
-            deploy(name, f"init {name} --address {address_of(pod)} --port {self.first_port}")
-        deploy("alpha", "create alpha.json bravo.json charlie.json --currency GBP --ca ca")
+            self.init(name, pod)
+        self.command("deploy create alpha.json bravo.json charlie.json --currency GBP --ca ca")
         for name in MACHINES:
-            (self.folder / "unused" / name).mkdir(parents=True)
-            deploy(name, f"join bundle.json --data unused/{name}")
-            files = {it.name: it for it in (self.folder / name).iterdir() if it.is_file()}
-            self.secret(f"tributary-{name}", files)
+            self.join(name, f"tributary-{name}")
         self.https, key = certificate(self.folder / "https", address_of(PODS[3]))
         self.secret("https", {"tls.crt": self.https, "tls.key": key})
         values = {
@@ -154,16 +171,26 @@ class Chart(unittest.TestCase):
 
     def lint_and_refuse_bad_values(self) -> None:
         self.plane.helm("lint", "--strict", CHART, "--values", self.values)
-        for settings in ([], [new_data()], ["gateway.replicas=2", "gateway.databaseSecret=url"]):
+        cloud = [
+            f"{GROWN},backup.claim=,backup.bucket=s3://b,backup.options={{--no-checkpoints}}",
+            "gateway.replicas=2,gateway.databaseSecret=url,env.TMPDIR=/dev/shm",
+            "serviceAccountName=buckets,external.loadBalancerClass=example.net/mixed",
+        ]
+        for settings in ([GROWN], [new_data()], cloud):
             self.apply(self.helm("template", *settings), "&dryRun=All")
         running = self.helm("template")
         self.assertNotIn("--create-data new", running)
-        self.assertNotIn("kind: StatefulSet", self.helm("template", new_data()))
+        self.assertNotIn(
+            "kind: StatefulSet", self.helm("template", GROWN, "addedMachines=0", new_data())
+        )
         with self.assertRaisesRegex(RuntimeError, "replikas"):
             self.apply(running.replace("replicas: 3", "replikas: 3"), "&dryRun=All")
         self.refused("firstPrt", "template", "firstPrt=1")
         self.refused("share PostgreSQL", "template", "gateway.replicas=2")
         self.refused("needs gateway.tlsSecret", "template", "gateway.tlsSecret=")
+        self.refused("at most 16", "template", "addedMachines=14")
+        self.refused("is not new", "template", GROWN, new_data())
+        self.refused("either backup.bucket", "template", GROWN, "backup.claim=")
 
     def jobs_end(self, outcome: str) -> None:
         def have_ended() -> bool:
@@ -201,6 +228,7 @@ class Chart(unittest.TestCase):
         first.execute("tributary accounts open ann --currency GBP")
         created = gateway.execute("tributary api keys create shop --scopes admin,pay --output json")
         self.api_key = json.loads(created)["key"]
+        self.assertEqual(Path(gateway.execute("mktemp")).parent, gateway.volumes["data"])
         self.pay_by_gateway()
 
     def pay_by_gateway(self) -> None:
@@ -211,9 +239,9 @@ class Chart(unittest.TestCase):
         self.assertEqual(json.loads(answer).get("status"), "committed", answer)
         self.paid += 1
 
-    def command(self, line: str) -> str:
+    def command(self, line: str, machine: str = "alpha") -> str:
         """As a front-end outside of the pods."""
-        return run(self.tributary, "--cluster", self.folder / "alpha", *line.split())
+        return run(self.tributary, "--cluster", machine, *line.split(), cwd=self.folder)
 
     def pay(self) -> None:
         self.command("pay issuer ann 0.01 --timeout 200s")
@@ -225,26 +253,33 @@ class Chart(unittest.TestCase):
         self.assertEqual(int(account["balance"]), self.paid)
         self.command("books")
 
-    def upgrade_under_payments(self) -> None:
-        old, done = self.kubelet.ready(), threading.Event()
+    @contextmanager
+    def payments(self) -> Iterator[None]:
+        done = threading.Event()
 
         def pay_on() -> None:
             while not done.is_set():
                 self.pay()
+
+        with ThreadPoolExecutor() as pool:
+            paying = pool.submit(pay_on)
+            try:
+                yield
+            finally:
+                done.set()
+            paying.result()
+
+    def upgrade_under_payments(self) -> None:
+        old = self.kubelet.ready()
 
         def is_replaced() -> bool:
             ready = self.kubelet.ready()
             self.assertGreaterEqual(len([it for it in ready if it.name in PODS[:3]]), 2)
             return len(set(ready) - set(old)) == len(PODS)
 
-        with ThreadPoolExecutor() as pool:
-            paying = pool.submit(pay_on)
-            try:
-                self.helm("upgrade", "env.RUST_LOG=info")
-                wait("the rolling update", is_replaced)
-            finally:
-                done.set()
-            paying.result()
+        with self.payments():
+            self.helm("upgrade", "env.RUST_LOG=info")
+            wait("the rolling update", is_replaced)
         for pod in old:
             self.assertEqual({it.returncode for it in pod.processes.values()}, {0}, pod.name)
             self.assertNotIn("replacement", self.kubelet.newest(pod.name).log("prepare"))
@@ -284,7 +319,9 @@ class Chart(unittest.TestCase):
         before = self.kubelet.ready()
         self.kubelet.newest(PODS[1]).processes["shard-node"].kill()
         self.refused("pre-upgrade", "upgrade", "env.RUST_LOG=warn", "upgradeWaitSeconds=1")
-        self.assertIn("bravo-shard", self.kubelet.newest("tributary-upgrade-check").log("status"))
+        self.assertIn(
+            "error: bravo-shard", self.kubelet.newest("tributary-upgrade-check").log("status")
+        )
         self.assertEqual(self.kubelet.ready(), before)
         self.delete_jobs()
 
@@ -297,6 +334,71 @@ class Chart(unittest.TestCase):
         self.refused("not the first installation", "install", new_data())
         self.helm("install")
         self.all_ready()
+        self.check_books()
+
+    def with_ca(self, line: str, files: str = "") -> None:
+        pipe = f"tar -c ca {files} | tributary-with-files {line} --ca ca | tar -x"
+        self.kubelet.newest(PODS[0]).execute(pipe)
+
+    def admit(self) -> None:
+        issued = set(self.folder.glob("ca/issued/*"))
+        key = self.folder / "ca/ca.key.pem"
+        written = key.stat().st_ctime_ns
+        self.init("delta", DELTA, "--join")
+        with self.assertRaisesRegex(RuntimeError, "No such file"):
+            self.with_ca("deploy admit delta.json")
+        self.with_ca("deploy admit delta.json", "delta.json")
+        self.join("delta", "tributary-machine-3")
+        self.init("golf", OBSERVER, "--join")
+        self.with_ca("deploy admit golf.json --roles observer", "golf.json")
+        self.join("golf", "observer")
+        self.with_ca("certificates issue auditor backup --out auditor")
+        self.command("backup new-key auditor/backup.key")
+        self.secret_of_folder("auditor", "auditor")
+        self.assertLess(issued, set(self.folder.glob("ca/issued/*")))
+        self.assertEqual(key.stat().st_ctime_ns, written)
+
+    def grow_under_payments(self) -> None:
+        old, first = set(self.kubelet.ready()), self.kubelet.newest(PODS[0])
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        claim = {"metadata": {"name": "backup"}, "spec": spec}
+        self.plane.call("POST", f"{CORE}/persistentvolumeclaims", claim)
+        with self.payments():
+            self.admit()
+            self.helm("upgrade", GROWN)
+            wait("the added pods", lambda: len(self.kubelet.ready()) == len(ALL_PODS))
+            first.execute("tributary machines spread")
+            first.execute("tributary chains add --on bravo,charlie,delta --take-share")
+        self.assertLess(old, set(self.kubelet.ready()))
+        self.assertRegex(first.execute("tributary machines list"), r"delta +shard-node .*\d,5/2")
+        self.check_books()
+        backup = self.kubelet.newest(BACKUP)
+        ready = f"http://{backup.address}:{self.first_port + 1400}/readyz"
+        wait("the backup's first run", lambda: request(ready)[0] == 200)
+        verify = "tributary backup verify /srv/backup --key-file /etc/tributary/backup.key"
+        wait("a backup of chain 5", lambda: re.search(r"(?m)^ *5 ", backup.execute(verify)))
+        first.execute("tributary --observer books")
+        self.assertTrue((self.kubelet.newest(OBSERVER).volumes["data"] / "observer").is_dir())
+        self.refused("would stop 2 machines", "upgrade", "machines={alpha,bravo}")
+
+    def hold_the_added_machine(self) -> None:
+        old = self.kubelet.newest(DELTA)
+        self.secret("tributary-hold", {DELTA: Path(os.devnull)})
+        self.plane.call("DELETE", old.path)
+        wait("a new pod", lambda: self.kubelet.newest(DELTA) is not old)
+        held = self.kubelet.newest(DELTA)
+        wait("the hold", lambda: held.processes and "is held" in held.log("prepare"))
+        self.refused("pre-upgrade", "upgrade", GROWN, "env.RUST_LOG=warn", "upgradeWaitSeconds=1")
+        self.assertIn(
+            "error: delta-shard", self.kubelet.newest("tributary-upgrade-check").log("status")
+        )
+        self.delete_jobs()
+        self.assertEqual(list(held.processes), ["prepare"])
+        # Its Secret is older than all of its validators.
+        run("find", held.volumes["data"], "-mindepth", "1", "-delete")
+        self.plane.call("DELETE", f"{CORE}/secrets/tributary-hold")
+        wait("the released pod", lambda: held.is_ready)
+        self.kubelet.newest(PODS[0]).execute("tributary status --before-restart --wait 100s")
         self.check_books()
 
     def install_again_without_volumes(self) -> None:

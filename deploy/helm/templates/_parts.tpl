@@ -15,6 +15,9 @@ app.kubernetes.io/component: {{ last . }}
 - {role: relay, name: relay, http: 1200}
 {{- end }}
 
+{{- define "tributary.machineCount" }}{{ add (len .Values.machines) .Values.addedMachines }}{{ end }}
+{{- define "tributary.machinesMax" }}16{{ end }}
+
 {{- define "tributary.servicePorts" -}}
 {{- range include "tributary.processes" . | fromYamlArray }}
 {{- if hasKey . "quic" }}
@@ -67,7 +70,7 @@ env:
   - {name: STATE_DIRECTORY, value: /var/lib/tributary}
   - name: POD
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
-  {{- range $name, $value := $values.env }}
+  {{- range $name, $value := merge (dict) $values.env (dict "TMPDIR" "/var/lib/tributary") }}
   - {name: {{ quote $name }}, value: {{ quote $value }}}
   {{- end }}
 volumeMounts:
@@ -98,14 +101,27 @@ storageClassName: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{/*
-Copies the Secret in the shell's $files. A process refuses a key that its group can read, and the files
-of a Secret belong to root. `deploy join` wrote the data directory of the computer on which it ran.
-*/}}
-{{- define "tributary.copyMachine" -}}
+{{/* Copies the Secret in this folder. A process refuses a key that its group can read, and root owns these. */}}
+{{- define "tributary.copy" -}}
 umask 077
-cp "$files"/* /etc/tributary/
+cp {{ . }}/* /etc/tributary/
 chmod 600 /etc/tributary/*.*
+{{- end }}
+
+{{/* Takes the place of `systemctl stop`: no process starts while the Secret RELEASE-hold names the pod. */}}
+{{- define "tributary.hold" -}}
+trap 'exit 1' TERM
+[ ! -e "/run/hold/$POD" ] || echo "$POD is held until the Secret {{ .Release.Name }}-hold no longer names it"
+while [ -e "/run/hold/$POD" ]; do sleep 1; done
+{{- end }}
+
+{{- define "tributary.holdVolume" -}}
+{name: hold, secret: {secretName: {{ .Release.Name }}-hold, optional: true}}
+{{- end }}
+
+{{/* Copies the Secret in the shell's $files. `deploy join` wrote the data directory of another computer. */}}
+{{- define "tributary.copyMachine" -}}
+{{ include "tributary.copy" "$files" }}
 for role in shard-node hf-aggregator; do
   sed -i "s|^data_dir = .*|data_dir = \"/var/lib/tributary/$role\"|" "/etc/tributary/$role.toml"
 done

@@ -28,9 +28,7 @@ spec:
             - sh
             - -euc
             - |
-              umask 077
-              cp /run/front-end/* /etc/tributary/
-              chmod 600 /etc/tributary/*.*
+              {{- include "tributary.copy" "/run/front-end" | nindent 14 }}
               if [ ! -e /etc/tributary/database.toml ]; then
                 echo 'folder = "/var/lib/tributary/database"' > /etc/tributary/database.toml
               fi
@@ -48,8 +46,10 @@ spec:
               https = { certificate = "/run/https/tls.crt", key = "/run/https/tls.key" }
               {{- $gateway.settings | nindent 14 }}
               END
+              {{- include "tributary.hold" . | nindent 14 }}
           {{- include "tributary.container" (list . "commands") | nindent 10 }}
             - {name: front-end, mountPath: /run/front-end, readOnly: true}
+            - {name: hold, mountPath: /run/hold, readOnly: true}
       containers:
         - name: gateway
           command: [tributary, run, gateway, --config, /etc/tributary/gateway.toml]
@@ -61,10 +61,14 @@ spec:
           readinessProbe:
             tcpSocket: {port: api}
             periodSeconds: 2
+          # The Service still sends new connections for a moment after the pod's deletion.
+          lifecycle:
+            preStop: {exec: {command: [sleep, "5"]}}
           {{- include "tributary.container" (list . "gateway") | nindent 10 }}
             - {name: https, mountPath: /run/https, readOnly: true}
       volumes:
         - {name: configuration, emptyDir: {medium: Memory}}
+        - {{ include "tributary.holdVolume" . }}
         - name: https
           secret:
             secretName: {{ required "a gateway needs gateway.tlsSecret" $gateway.tlsSecret }}
@@ -88,6 +92,8 @@ metadata:
   labels: {{- include "tributary.labels" (list . "gateway") | nindent 4 }}
 spec:
   type: {{ $gateway.serviceType }}
+  # Only the gateway that opened the session of an API key knows it.
+  sessionAffinity: ClientIP
   selector: {{- include "tributary.labels" (list . "gateway") | nindent 4 }}
   ports:
     - {name: api, port: 443, targetPort: api}

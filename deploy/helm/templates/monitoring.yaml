@@ -18,6 +18,11 @@ spec:
         - {targetLabel: job, replacement: tributary}
         - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name], replacement: "${1}-{{ .name }}"}
     {{- end }}
+    - port: history
+      interval: 10s
+      relabelings:
+        - {targetLabel: job, replacement: tributary-history}
+        - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
     - port: gateway
       interval: 10s
       relabelings:

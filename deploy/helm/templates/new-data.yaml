@@ -6,6 +6,9 @@ running cluster cannot contain it, whichever tool applies them.
 {{- if .Release.IsUpgrade }}
 {{- fail "newDataUntil is for the first installation only: upgrade with --reset-values and your file of values" }}
 {{- end }}
+{{- if .Values.addedMachines }}
+{{- fail "a cluster with addedMachines is not new: install without newDataUntil" }}
+{{- end }}
 {{- range $position, $machine := .Values.machines }}
 {{- $claim := printf "data-%s-%d" $.Release.Name $position }}
 {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}

@@ -13,7 +13,7 @@ spec:
 {{- if not .Values.external.sourceRanges }}
 {{- fail "external.sourceRanges must list the networks of the other machines" }}
 {{- end }}
-{{- range $position, $_ := .Values.machines }}
+{{- range $position := include "tributary.machineCount" . | int | until }}
 ---
 apiVersion: v1
 kind: Service
@@ -23,6 +23,9 @@ metadata:
   annotations: {{ toJson $.Values.external.annotations }}
 spec:
   type: LoadBalancer
+  {{- with $.Values.external.loadBalancerClass }}
+  loadBalancerClass: {{ quote . }}
+  {{- end }}
   loadBalancerSourceRanges: {{ toJson $.Values.external.sourceRanges }}
   publishNotReadyAddresses: true
   selector:
