@@ -466,7 +466,9 @@ def load_ms(page: Page) -> float:
 def expect_health(page: Page) -> None:
     """This machine's disk may be nearly full, and the page then says so."""
     expect(rows(page, "Chains")).to_contain_text(["commits"] * 4, timeout=RECOVERY_WAIT_MS)
-    expect(rows(page, "Problems").filter(has_not_text="The disk of")).to_have_count(0)
+    # A failed request is reported for a while after its chain has recovered.
+    problems = rows(page, "Problems").filter(has_not_text="The disk of")
+    expect(problems).to_have_count(0, timeout=RECOVERY_WAIT_MS)
 
 
 class DTheOperator(unittest.TestCase):

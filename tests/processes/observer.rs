@@ -184,6 +184,7 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     let salvaged = cluster.json(&vault.line("salvage", "backup").split(' ').collect::<Vec<_>>());
     assert!(salvaged["chains"][0]["height"].as_u64() > Some(0), "{salvaged}");
     let missing = salvaged["missing"].to_string();
+    assert!(missing.contains("revocations that an observer knew"), "{missing}");
     assert!(missing.contains("replicas had data") && !missing.contains("gap"), "{missing}");
     drop(observer);
     cluster.start(&[]);

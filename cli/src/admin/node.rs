@@ -1,9 +1,7 @@
 //! `node drain` and `node resume`: a node gives up leadership before work on its machine, and takes
-//! its share back afterwards.
+//! its share back afterwards. `node rebuild` asks a node that can be spared to replace its data.
 
-mod rebuild;
-
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
@@ -13,8 +11,12 @@ use tributary_host::NodeConfig;
 use tributary_reports::status::stops;
 use tributary_reports::status::values::plain;
 use tributary_reports::status::view::{ClusterView, ProcessView, ReplicaView, State};
+use tributary_service::data_dir::rebuild;
+use tributary_service::findings::Cure;
 use tributary_service::settings::load_from;
+use tributary_service::status::Disk;
 use tributary_service::topology::NodeEntry;
+use tributary_service::wall_clock;
 use tributary_service::{Address, Topology, data_dir};
 
 use crate::admin::status::{RETRY_PAUSE, look, topology};
@@ -77,7 +79,7 @@ pub async fn run(layout: &Layout, command: &NodeCommand, format: Format) -> Resu
     let nodes = Nodes::find(layout, &target.name)?;
     let view = match command {
         NodeCommand::Drain { force, .. } => drain(&nodes, target, *force).await?,
-        NodeCommand::Rebuild { force, .. } => rebuild::run(&nodes, target, *force).await?,
+        NodeCommand::Rebuild { force, .. } => rebuild_damaged(&nodes, target, *force).await?,
         NodeCommand::Resume(_) => resume(&nodes, target).await?,
     };
     let (mut rows, mut documents) = (Rows::new(&["node", "drained", "leads"]), Vec::new());
@@ -129,6 +131,81 @@ async fn resume(nodes: &Nodes<'_>, target: &Target) -> Result<ClusterView> {
     Ok(view)
 }
 
+async fn rebuild_damaged(nodes: &Nodes<'_>, target: &Target, force: bool) -> Result<ClusterView> {
+    let view = look(nodes.layout).await?;
+    let chosen = nodes.only(|name, directory| {
+        let status = view.process(name).and_then(|process| process.status.as_ref());
+        status.is_some_and(|it| it.findings.iter().any(|it| it.cure == Some(Cure::Rebuild)))
+            || directory.join("database/damaged").exists()
+            || (force && !(status.is_some() && rebuild::is_recovering(directory)))
+    });
+    if chosen.found.is_empty() {
+        let why = if force { "is recovering already" } else { "reports no damage" };
+        tell(&format!("{} {why}, so nothing is set aside.", target.name));
+    } else {
+        let settle = SETTLE_WAIT.min(target.timeout);
+        if let (_, Some(need)) = chosen.wait(settle, |it| chosen.need(it)).await? {
+            bail!(
+                "{need}. Nothing was changed. Start the other nodes first. If their data are lost \
+                 too, or the chain has fewer than three, see docs/operate/disaster-recovery.md"
+            );
+        }
+        let undrained = chosen.only(|_, it| !matches!(data_dir::is_drained(it), Ok(true)));
+        undrained.set_drained(true)?;
+        let replaced = replace(&chosen, target.timeout).await;
+        chosen.found.iter().try_for_each(|(_, directory)| rebuild::withdraw(directory))?;
+        // A node that recovers counts for no quorum, drained or not.
+        undrained.set_drained(false)?;
+        replaced?;
+    }
+    let (view, unready) = nodes.wait(target.timeout, |it| nodes.unready(it)).await?;
+    if let Some(unready) = unready {
+        bail!(
+            "{unready}. A rebuild goes on by itself. To wait, repeat this command without --force"
+        );
+    }
+    tell(&format!("{} is ready. `tributary status` says when old data can go.", target.name));
+    Ok(view)
+}
+
+/// The nodes are drained.
+async fn replace(nodes: &Nodes<'_>, timeout: Duration) -> Result<()> {
+    // Asked again: another operator may have drained a machine in the same moment.
+    let (view, obstacle) = nodes.wait(timeout, |it| nodes.leads(it).or(nodes.need(it))).await?;
+    if let Some(obstacle) = obstacle {
+        bail!("{obstacle}. Nothing was changed");
+    }
+    for process in nodes.processes(&view).filter(|it| it.state == State::NoAnswer) {
+        tell(&format!(
+            "{} does not answer. Start it now, unless it restarts by itself.",
+            process.name
+        ));
+    }
+    let mut requested = Vec::new();
+    for (name, directory) in &nodes.found {
+        let [(_, database), _] = data_dir::disks(directory);
+        if Disk::measure(&database).is_some_and(|disk| disk.free_bytes < disk.size_bytes / 2) {
+            tell(&format!(
+                "warning: the disk of {name} is over half full, and the old data stay on it. Add \
+                 space, or move them to another disk."
+            ));
+        }
+        requested.push((name, directory, rebuild::kept(directory).len()));
+        rebuild::request(directory, wall_clock())?;
+    }
+    let pending = |_: &ClusterView| {
+        let found = requested.iter().find(|(_, it, before)| rebuild::kept(it).len() <= *before);
+        found.map(|(name, ..)| format!("{name} has not taken the request"))
+    };
+    if let (_, Some(pending)) = nodes.wait(timeout.min(rebuild::REQUEST_LIFE), pending).await? {
+        bail!(
+            "{pending}. Start it, or upgrade it if it runs release 0.3 or earlier. Then try again"
+        );
+    }
+    tell("The old data are set aside, and the peers' are being fetched. Stop no other machine.");
+    Ok(())
+}
+
 impl<'a> Nodes<'a> {
     fn find(layout: &'a Layout, name: &str) -> Result<Self> {
         let all = topology(layout, Topology::read)?.nodes;
@@ -172,6 +249,11 @@ impl<'a> Nodes<'a> {
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
+    }
+
+    fn only(&self, is_meant: impl Fn(&str, &Path) -> bool) -> Self {
+        let found = self.found.iter().filter(|(name, directory)| is_meant(name, directory));
+        Self { layout: self.layout, found: found.cloned().collect() }
     }
 
     fn has(&self, name: &str) -> bool {

@@ -26,7 +26,7 @@ const LOG_LINES_MAX: usize = 5_000;
 /// The other roles handle people's names, and no filter makes their logs safe.
 const IMPERSONAL_ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
 const CONTENTS: &str = "\
-This bundle has the names and addresses of machines and institutions, and counts of payments.
+This bundle has the names and addresses of machines, institutions and auditors, and counts of payments.
 It leaves out keys, passwords, the ledger, the database, and the logs of gateways and observers.
 The metric tributary_log_lines_total tells which warnings and errors those have logged.";
 

@@ -198,9 +198,7 @@ impl Token {
         let mark = self.refusal_mark(attempt.1);
         if let Some(mark) = mark.as_ref().filter(|it| it.exists()) {
             let mark = mark.display();
-            return Err(format!(
-                "{WRONG_PIN}: correct it, and if it is in the URI, also remove {mark}"
-            ));
+            return Err(format!("{WRONG_PIN}: correct its file, or remove {mark} to try again"));
         }
         let token = description(&self.info).map(str::to_owned);
         let began = begin_login(&token, &attempt)?;

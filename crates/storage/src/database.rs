@@ -126,7 +126,9 @@ impl Database {
         let rocksdb = families
             .collect::<Result<Vec<_>, _>>()
             .and_then(|families| DB::open_cf_descriptors(&options, &path, families))
-            .map_err(|error| rocksdb_fault(format!("open database {}", path.display()), &error))?;
+            .map_err(|error| {
+                rocksdb_read_fault(format!("open database {}", path.display()), &error)
+            })?;
         let bodies = BodyFiles::new(directory.path().join(BODIES_DIRECTORY));
         let sealed = SealedPages::new(directory.path().join(SEALED_DIRECTORY));
         let shared = Shared { rocksdb, path, bodies, sealed, damage, directory };

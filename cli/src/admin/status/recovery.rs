@@ -26,6 +26,13 @@ pub fn amend(layout: &Layout, findings: &mut Vec<Finding>) {
             findings.retain(|it| !it.subject.starts_with(subject));
         }
     }
+    // A gateway that starts now could spend a lost withdrawal twice, whoever has stopped it.
+    if record.open.contains(&Task::Traffic) {
+        findings
+            .iter_mut()
+            .filter(|it| it.subject == "state gateway")
+            .for_each(|it| it.cure = None);
+    }
     if !is_finished {
         let text = format!(
             "this machine's recovery is not finished: repeat `tributary recovery start` with --id \

@@ -38,6 +38,8 @@ fn is_private(word: &str) -> bool {
         word.split(|it: char| !belongs(it)).any(|run| run.len() >= ID_LENGTH_MIN)
     };
     PRIVATE_PARTS.iter().any(|part| word.contains(part))
+        // A refused caller, who may be a person. The addresses of processes have a port.
+        || word.strip_suffix(':').is_some_and(|it| it.parse::<std::net::IpAddr>().is_ok())
         || has_run_of(|it| it.is_ascii_alphanumeric())
         || has_run_of(|it| it.is_ascii_hexdigit() || it == '-')
 }
@@ -59,8 +61,10 @@ fn json_as_text(line: &str) -> Option<String> {
     Some(head.iter().map(plain).chain(rest).collect::<Vec<_>>().join(" "))
 }
 
-/// Masks the values of labels.
+/// Masks the values of labels, and drops what institutions owe each other.
 pub fn metrics(text: &str) -> String {
+    let lines = text.split_inclusive('\n');
+    let text: String = lines.filter(|it| !it.contains("tributary_clearing_")).collect();
     let parts = text.split('"').zip([false, true].into_iter().cycle());
     let parts = parts.map(|(part, is_label)| if is_label { mask(part) } else { part.to_owned() });
     parts.collect::<Vec<_>>().join("\"")
@@ -102,6 +106,7 @@ mod tests {
             tributary_client::new_payment_id().to_string().as_str(),
             "account=tr1qpzryxgftvdwsjnkhcemualqpzryxgft",
             "tributary:merchant/1/ann",
+            "192.0.2.7:",
             "postgres://ann:secret@host/db",
             "pkcs11:object=a?pin-value=1234",
             r#""Ann \"Nan\" Lee""#,
@@ -120,6 +125,7 @@ mod tests {
         let mut document = with("Ann Lee");
         status("", &mut document);
         assert_eq!(document, with(HIDDEN));
+        assert_eq!(metrics("tributary_clearing_position -5\nm 2\n"), "m 2\n");
         assert_eq!(metrics(r#"m{a="1",b="s3://c"} 2"#), r#"m{a="1",b="[hidden]"} 2"#);
     }
 }

@@ -19,6 +19,7 @@ use tributary_service::status::{Disk, ProcessStatus};
 pub use self::lost_disks::{is_lost, seats};
 pub use self::payments::frozen_channel;
 pub(super) use self::payments::of_process_limits;
+use super::ProcessRole;
 use super::forecasts::{self, span};
 use super::values::{bytes, day, disks, offset, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
@@ -146,6 +147,10 @@ fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
     let knows_cure = reported.any(|it| it.level == Level::Error && it.cure.is_some());
     let not_ready = error(format!("{name} is not ready: {reasons}."));
     let silent = format!("{name} does not answer at {http}: {reasons}.");
+    // The restore would drop what it pays or delivers. A spare chain needs a router for its cancellation.
+    let must_rest =
+        [ProcessRole::Router, ProcessRole::Relay].iter().any(|it| it.name() == process.role)
+            && view.chains.iter().any(|it| !it.is_spare && is_lost(view, it));
     Some(match process.state {
         State::Ready if process.is_drained() => {
             let command =
@@ -157,6 +162,9 @@ fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
         State::Ready => return None,
         State::NotReady if knows_cure => not_ready,
         State::NotReady => not_ready.with_cure(Cure::ReadLog).on(name),
+        State::NoAnswer if must_rest => {
+            Finding::warning(&subject, format!("{silent} Leave it stopped until the restore."))
+        }
         // It works, and a quorum may need it.
         State::NoAnswer if own.any(|it| it.report.is_some()) => {
             error(format!("{silent} A router reaches it: open that port to this machine."))

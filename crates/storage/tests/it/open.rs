@@ -76,7 +76,7 @@ fn a_damaged_or_foreign_database_is_refused_in_a_sentence() {
     fs::write(&manifest, content).unwrap();
     fs::write(file("CURRENT"), b"MANIFEST-999999\n").unwrap();
     let said = sentence(open_database(directory.path()));
-    assert!(said.starts_with("open database "), "{said}");
+    assert!(said.starts_with("open database ") && said.contains("is corrupt: "), "{said}");
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub struct Manifest {
     pub(super) generation: u64,
     #[serde(default)]
     pub(super) files: BTreeMap<ChainId, ChainFiles>,
-    /// After a salvage: what each chain may lack, in words. It is not part of the id.
+    /// After a salvage: what it may lack, in words. It is not part of the id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
 }

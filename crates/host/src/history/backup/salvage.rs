@@ -97,7 +97,7 @@ async fn draft(
         let added = ledger.shape().map(|it| it.added).unwrap_or_default();
         if added == guess.added {
             add_proofs(&mut manifest, &ledger);
-            manifest.revocations = revocations_at(&ledger, survivors.trust(), before);
+            add_revocations(&mut manifest, &ledger, survivors, before);
             return in_epoch.map(|()| manifest);
         }
         delete_written(backup, written);
@@ -138,9 +138,28 @@ fn add_proofs(manifest: &mut Manifest, ledger: &Ledger) {
 }
 
 /// A trust list that the cut loses must not return.
-fn revocations_at(ledger: &Ledger, trust: Option<&Trust>, before: Option<&Manifest>) -> Vec<u8> {
-    let serial = ledger.trust_version().map(|it| it.serial);
-    let kept =
-        trust.filter(|trust| trust.version().map(|it| it.serial) <= serial).map(Trust::to_file);
-    kept.or_else(|| before.map(|it| it.revocations.clone())).unwrap_or_else(Trust::empty_file)
+fn add_revocations(
+    manifest: &mut Manifest,
+    ledger: &Ledger,
+    survivors: &Survivors<'_>,
+    before: Option<&Manifest>,
+) {
+    let (trust, serial) = (survivors.trust(), ledger.trust_version().map(|it| it.serial));
+    let fits = trust.version().map(|it| it.serial) <= serial;
+    if fits && survivors.has_node() {
+        manifest.revocations = trust.to_file();
+        return;
+    }
+    let (file, kept) = match before {
+        Some(before) => {
+            (before.revocations.clone(), "only the certificate revocations that it had before")
+        }
+        None if fits => (trust.to_file(), "only the certificate revocations that an observer knew"),
+        None => (Trust::empty_file(), "no certificate revocations"),
+    };
+    manifest.revocations = file;
+    manifest.missing.push(format!(
+        "the backup has {kept}, so revoked certificates may work again. Repeat `certificates revoke` \
+         after the restore"
+    ));
 }

@@ -406,5 +406,9 @@ fn only_a_chain_that_has_lost_too_many_disks_is_told_to_restore() {
         }
         assert!(texts(&view)[0].contains(expected), "{:?}", texts(&view));
         assert_eq!(is_lost(&view, &view.chains[0]), empty == 2);
+        view.chains[0].replicas[2].node = "other".to_owned();
+        (view.processes[2].role, view.processes[2].state) = ("relay", State::NoAnswer);
+        let cure = of_state(&view, &view.processes[2]).unwrap().cure;
+        assert_eq!(cure, (empty < 2).then_some(Cure::Restart));
     }
 }

@@ -142,11 +142,13 @@ impl<'a> Survivors<'a> {
         Some((found.count(), all.len())).filter(|(found, all)| *found < majority(*all))
     }
 
-    /// `None` if no node could tell its revocations.
-    pub fn trust(&self) -> Option<&Trust> {
-        let has_node =
-            self.chains.values().flatten().any(|it| self.topology.node(&it.name).is_some());
-        has_node.then(|| self.callers[0].credentials.trust())
+    pub fn has_node(&self) -> bool {
+        self.chains.values().flatten().any(|it| self.topology.node(&it.name).is_some())
+    }
+
+    /// With the revocations of all that have answered.
+    pub fn trust(&self) -> &Trust {
+        self.callers[0].credentials.trust()
     }
 
     /// The word of the highest survivor above `floor`. It has no proof.
