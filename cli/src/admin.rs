@@ -5,6 +5,7 @@ pub(crate) mod certificates;
 pub(crate) mod chains;
 pub(crate) mod deploy;
 pub(crate) mod keys;
+mod local_nodes;
 pub(crate) mod machines;
 pub(crate) mod node;
 mod owner;

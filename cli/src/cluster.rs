@@ -9,7 +9,7 @@ pub mod layout;
 mod members;
 mod observer;
 pub mod ports;
-mod processes;
+pub(crate) mod processes;
 mod size;
 pub mod status;
 mod supervisor;

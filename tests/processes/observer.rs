@@ -117,6 +117,14 @@ fn wait_until_idle(cluster: &Cluster) {
     });
 }
 
+fn check_salvage(cluster: &Cluster, vault: &Vault) {
+    let salvaged = cluster.json(&vault.line("salvage", "backup").split(' ').collect::<Vec<_>>());
+    assert!(salvaged["chains"][0]["height"].as_u64() > Some(0), "{salvaged}");
+    let missing = salvaged["missing"].to_string();
+    assert!(missing.contains("revocations that an observer knew"), "{missing}");
+    assert!(missing.contains("replicas had data") && !missing.contains("gap"), "{missing}");
+}
+
 #[test]
 fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_stopped() {
     let cluster = with_accounts(SMALL);
@@ -181,11 +189,7 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     wait_until("it says why it waits", LIMIT, || {
         text(&cluster.run_raw(&["status"]).stdout).contains("chain 1 has not caught up at block")
     });
-    let salvaged = cluster.json(&vault.line("salvage", "backup").split(' ').collect::<Vec<_>>());
-    assert!(salvaged["chains"][0]["height"].as_u64() > Some(0), "{salvaged}");
-    let missing = salvaged["missing"].to_string();
-    assert!(missing.contains("revocations that an observer knew"), "{missing}");
-    assert!(missing.contains("replicas had data") && !missing.contains("gap"), "{missing}");
+    check_salvage(&cluster, &vault);
     drop(observer);
     cluster.start(&[]);
     wait_for_same(&cluster, "accounts show c1");

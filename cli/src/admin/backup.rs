@@ -1,43 +1,37 @@
 //! `backup`: copies a running cluster, verifies the copy, makes checkpoints in it, and restores nodes.
 
+mod access;
+pub mod place;
 mod salvage;
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{ClientConfig, load_genesis};
 use tributary_host::NodeConfig;
-use tributary_host::backup::{
-    self, Backup, BackupError, FollowOptions, Manifest, OldData, Repacked, Replayed, Report, Start,
-};
+use tributary_host::backup::{self, Backup, BackupError, FollowOptions, Manifest, OldData, Repacked, Replayed, Report, Start};
 use tributary_host::cluster::chains_of;
-use tributary_objects::{Location, LocationError};
-use tributary_observer::ObserverConfig;
-use tributary_service::data_dir::{self, DataDirError};
+use tributary_service::data_dir::DataDirError;
 use tributary_service::keys::write_seed;
 use tributary_service::settings::load_from;
 use tributary_service::topology::stored::StoredTopology;
-use tributary_service::{Address, Topology};
-use tributary_transport::Role;
+use tributary_service::Topology;
 use tributary_types::ChainId;
 
-use crate::admin::node::local_config;
-use crate::admin::owner::Owner;
+use self::access::{auditor, newest_topology};
+use self::place::{Place, hand_over, open, print_tips, restore_observer};
+use crate::admin::local_nodes::own_nodes;
 use crate::admin::recovery::record::note_plain_restore;
 use crate::admin::recovery::rehearse::{self, RehearseArguments};
 use crate::admin::status::topology;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
-use crate::times::iso;
 
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
@@ -111,16 +105,6 @@ pub enum BackupCommand {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
-}
-
-#[derive(Debug, Args)]
-pub struct Place {
-    /// The backup's directory, or s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=FILE.
-    #[arg(value_parser = OsStringValueParser::new().try_map(parse_location))]
-    pub(super) directory: Location,
-    /// The file of `backup new-key`.
-    #[arg(long = "key-file", alias = "key", value_name = "FILE")]
-    pub(super) key: PathBuf,
 }
 
 #[derive(Debug, Args)]
@@ -208,55 +192,6 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
     Ok(())
 }
 
-/// A path need not be valid text.
-pub(super) fn parse_location(given: OsString) -> Result<Location, LocationError> {
-    given.to_str().map_or_else(|| Ok(Location::Directory(given.clone().into())), str::parse)
-}
-
-pub(super) fn open(place: &Place) -> Result<Backup> {
-    Backup::open_at(&place.directory, &place.key).map_err(|error| match &error {
-        BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied => anyhow!(
-            "{error}: run the command with plain `sudo`. A restore then gives the data to the user \
-             of the nodes"
-        ),
-        _ => error.into(),
-    })
-}
-
-pub(super) fn own_nodes(layout: &Layout, all: &Topology<Address>) -> Result<Vec<NodeConfig>> {
-    all.nodes.iter().filter_map(|node| local_config(layout, node).transpose()).collect()
-}
-
-/// Root can read any key and backup, but a node must own its data. Its user is the owner of its
-/// signing keys, or else of the directory above its data.
-pub(super) fn hand_over(node: &NodeConfig) -> Result<()> {
-    let keys = node
-        .replicas
-        .iter()
-        .map(|replica| replica.key.as_path())
-        .chain(node.validator_seed.as_deref());
-    let owner = keys.chain(node.data_dir.parent()).find_map(Owner::of);
-    // The directory itself may be the user's already.
-    let (root, [(_, database), (_, log)]) = (&node.data_dir, data_dir::disks(&node.data_dir));
-    let files = [root.join("cluster"), data_dir::revocations(root)];
-    let mut made =
-        files.into_iter().chain([database, log, data_dir::restoring(root), root.clone()]);
-    owner.map_or(Ok(()), |owner| made.try_for_each(|path| owner.give_if_roots(&path)))
-}
-
-pub(super) fn restore_observer(backup: &Backup, config: &Path) -> Result<Report> {
-    let config: ObserverConfig = load_from(config, std::env::vars(), &[])?;
-    ensure!(config.topology.is_some(), "a member's observer has no blocks, and needs no backup");
-    let (genesis, data_dir) = (load_genesis(&config.genesis)?, &config.data_dir);
-    let target = (data_dir.as_path(), config.packs.as_ref());
-    let report = backup::restore_observer(backup, &genesis, target, Start::Checkpoint);
-    // Also after a failure: root may have created the directory.
-    let owner = [data_dir, &config.tls.key].into_iter().find_map(|path| Owner::of(path));
-    let handed_over = owner.filter(|_| data_dir.exists()).map(|owner| owner.give(data_dir));
-    let report = report?;
-    handed_over.transpose().map(|_| report)
-}
-
 fn repack(backup: &Backup, config: &Path, format: Format) -> Result<()> {
     let node: NodeConfig = load_from(config, std::env::vars(), &[])?;
     let packs = node.packs.as_ref();
@@ -300,19 +235,6 @@ fn forget(layout: &Layout) -> Result<()> {
     Ok(())
 }
 
-fn newest_topology(layout: &Layout, auditor: &ClientConfig) -> Result<Topology> {
-    let ClientConfig { credentials, genesis, .. } = auditor;
-    let stored = StoredTopology::of(&layout.topology());
-    let (nodes, known) = (topology(layout, Topology::load)?, stored.newest());
-    let learnt = backup::newer_topology(genesis, &nodes, credentials, known.as_ref())
-        .map_err(anyhow::Error::from)
-        .and_then(|newer| Ok(newer.iter().try_for_each(|it| stored.store(it, genesis))?));
-    if let Err(error) = learnt {
-        tell(&format!("warning: the backup asks the nodes of the last known topology: {error}"));
-    }
-    topology(layout, Topology::load)
-}
-
 fn follow(layout: &Layout, backup: Backup, following: &Following) -> Result<()> {
     let ClientConfig { credentials, genesis, .. } = auditor(layout)?;
     topology(layout, Topology::read)?;
@@ -320,40 +242,6 @@ fn follow(layout: &Layout, backup: Backup, following: &Following) -> Result<()> 
     let options =
         FollowOptions { topology: layout.topology(), checkpoint_every, http: following.http };
     Ok(backup::follow(backup, genesis, credentials, options)?)
-}
-
-fn auditor(layout: &Layout) -> Result<ClientConfig> {
-    let config = ClientConfig::load(&layout.client())?;
-    ensure!(
-        config.credentials.identity().role == Role::Auditor,
-        "a backup reads everything, so --cluster must be an auditor's directory: `tributary \
-         certificates issue auditor backup --out DIR` makes one"
-    );
-    Ok(config)
-}
-
-pub(super) fn print_tips(
-    manifest: &Manifest,
-    replayed: &BTreeMap<ChainId, Replayed>,
-    format: Format,
-) -> Result<()> {
-    let (mut rows, mut chains) = (Rows::new(&["chain", "height", "time"]), Vec::new());
-    for (chain, tip) in &manifest.tips {
-        let (height, time) = (tip.header.height, iso(tip.header.time));
-        let mut entry = json!({ "chain": chain, "height": height, "time": time });
-        if let Some(Replayed { began, ended, executed, damaged }) = replayed.get(chain) {
-            entry["replay"] = json!({
-                "began": began, "ended": ended, "executed": executed, "damaged_checkpoints": damaged,
-            });
-        }
-        chains.push(entry);
-        rows.push(vec![chain.to_string(), height.to_string(), time]);
-    }
-    let mut document = json!({ "id": manifest.id(), "chains": chains });
-    if !manifest.missing.is_empty() {
-        document["missing"] = json!(manifest.missing);
-    }
-    print(format, &rows, &document)
 }
 
 fn describe(chain: ChainId, Replayed { began, ended, executed, .. }: &Replayed) -> String {

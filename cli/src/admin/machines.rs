@@ -6,6 +6,7 @@
 pub mod addresses;
 mod batch_keys;
 pub mod listing;
+pub mod local_addresses;
 pub mod machine;
 pub mod moves;
 pub mod plan;

@@ -7,18 +7,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
-use tributary_host::NodeConfig;
 use tributary_reports::status::stops;
 use tributary_reports::status::values::plain;
 use tributary_reports::status::view::{ClusterView, ProcessView, ReplicaView, State};
 use tributary_service::data_dir::rebuild;
 use tributary_service::findings::Cure;
-use tributary_service::settings::load_from;
 use tributary_service::status::Disk;
 use tributary_service::topology::NodeEntry;
 use tributary_service::wall_clock;
 use tributary_service::{Address, Topology, data_dir};
 
+use crate::admin::local_nodes::local_config;
 use crate::admin::status::{RETRY_PAUSE, look, topology};
 use crate::cluster::layout::Layout;
 use crate::exit::{WrongUsage, tell};
@@ -304,12 +303,4 @@ fn data_of(layout: &Layout, node: &NodeEntry<Address>) -> Result<PathBuf> {
     let elsewhere =
         || format!("{name} is not on this machine: run the command on that of {address}");
     Ok(local_config(layout, node)?.with_context(elsewhere)?.data_dir)
-}
-
-/// The node's configuration, if it is where `cluster up` or `deploy join` puts it.
-pub fn local_config(layout: &Layout, node: &NodeEntry<Address>) -> Result<Option<NodeConfig>> {
-    let files = [layout.config(&node.name), layout.root().join(format!("{}.toml", node.role))];
-    let Some(file) = files.iter().find(|file| file.is_file()) else { return Ok(None) };
-    let config: NodeConfig = load_from(file, std::env::vars(), &[])?;
-    Ok((config.name == node.name).then_some(config))
 }

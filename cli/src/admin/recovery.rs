@@ -44,8 +44,3 @@ pub async fn run(layout: Layout, command: RecoveryCommand, format: Format) -> Re
         }
     }
 }
-
-/// Only for a blocking task of the runtime.
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Handle::current().block_on(future)
-}

@@ -47,6 +47,9 @@ pub fn recover_over_old_data(cluster: &Cluster, vault: &Vault, id: &str) {
     let record = cluster.path().join("recovery.json");
     let begun = fs::read(&record).expect("read");
     cluster.says(&line, 0, &["shard-1/data/set-aside-", "orders: have legal orders"]);
+    // As after `node rebuild`.
+    fs::remove_file(data.join("log/restored")).expect("removed");
+    cluster.says(&line, 0, &["shard-1 were replaced since", "already restored"]);
     fs::remove_dir_all(data.join("log")).expect("removed");
     cluster.says(&line, 1, &["shard-1 has lost its data since"]);
     // As after a kill before this node's last rename.

@@ -12,8 +12,9 @@ use tributary_service::Topology;
 use tributary_service::settings::load_from;
 use tributary_transport::Credentials;
 
-use super::{Place, auditor, newest_topology, open};
-use crate::admin::node::local_config;
+use super::access::{auditor, newest_topology};
+use super::place::{Place, open};
+use crate::admin::local_nodes::local_config;
 use crate::admin::owner::Owner;
 use crate::admin::status::topology;
 use crate::cluster::layout::Layout;

@@ -1,24 +1,21 @@
 //! Changes the addresses of machines: in the ledger, or without a quorum on this machine alone.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Error, Result, ensure};
 use clap::Args;
 use tributary_client::{Client, ConnectError, ListedAddress, ListedProcess};
-use tributary_reports::status::processes;
 use tributary_reports::status::view::{ProcessView, State};
 use tributary_service::address::Host;
 use tributary_service::own_address::is_here;
-use tributary_service::topology::addresses::{LocalAddresses, Override};
-use tributary_service::topology::stored::StoredTopology;
-use tributary_service::{Address, Topology};
+use tributary_service::topology::addresses::LocalAddresses;
+use tributary_service::Address;
 
 use super::listing::Listing;
+use super::local_addresses::{Hosts, check_reachable, command, hosts, overrides, own_machine, set_offline};
 use super::machine::{check_known, machine_of, machine_of_name};
 use super::plan::DryRun;
-use crate::admin::deploy::files::{MACHINE, Request};
 use crate::admin::status::{RETRY_PAUSE, look_at_processes};
 use crate::cluster::layout::Layout;
 use crate::connect::connect;
@@ -31,9 +28,6 @@ use crate::output::{Format, Rows, print};
 const ROUTER_START_WAIT: Duration = Duration::from_secs(30);
 /// For all processes to learn a topology. They ask twice a second.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);
-
-/// By machine.
-type Hosts = BTreeMap<String, Host>;
 
 #[derive(Debug, Args)]
 pub struct SetAddress {
@@ -143,49 +137,6 @@ impl SetAddress {
         }
         error
     }
-}
-
-pub fn command(machine: &str, host: &Host) -> String {
-    let machine = shlex::try_quote(machine).unwrap_or_default();
-    format!("tributary machines set-address {machine} {host}")
-}
-
-/// `None` in a directory that `deploy` has not made.
-pub fn own_machine(root: &Path) -> Result<Option<String>> {
-    let path = root.join(MACHINE);
-    path.exists().then(|| Request::load(&path).map(|it| it.name)).transpose()
-}
-
-/// Where this machine looks for each machine.
-pub fn hosts(root: &Path) -> Result<Hosts> {
-    let mut all = Hosts::new();
-    for process in processes(&Topology::read(&Layout::new(root).topology())?) {
-        let host = process.address.unwrap_or(process.http).host();
-        all.entry(machine_of_name(&process.name).to_owned()).or_insert(host);
-    }
-    Ok(all)
-}
-
-/// Where this directory's files contradict the ledger.
-pub fn overrides(root: &Path) -> Result<Vec<Override>> {
-    let file = Layout::new(root).topology();
-    let Some(proof) = StoredTopology::of(&file).newest() else { return Ok(Vec::new()) };
-    let local = LocalAddresses::read(&file)?;
-    let merged = local.merge(Topology::read_file(&file)?, Some(&proof.topology));
-    Ok(local.overrides(&file, &merged, &proof.topology))
-}
-
-/// Checks no name, so that it works before a restore.
-pub fn set_offline(root: &Path, hosts: &Hosts) -> Result<()> {
-    check_reachable(hosts)?;
-    Ok(LocalAddresses::set_offline(&Layout::new(root).topology(), hosts)?)
-}
-
-fn check_reachable(hosts: &Hosts) -> Result<()> {
-    for host in hosts.values() {
-        ensure!(host.is_reachable(), "no machine can be reached at {host}");
-    }
-    Ok(())
 }
 
 /// Commits what only this machine's files have, with the offline addresses that still count.

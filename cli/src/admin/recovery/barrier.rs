@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use tributary_reports::status::view::{ClusterView, ProcessView, State};
 
-use super::block_on;
+use super::machine::block_on;
 use crate::admin::deploy::files::Holder;
 use crate::admin::status::look_at_processes;
 use crate::exit::tell;

@@ -38,6 +38,7 @@ pub async fn run(layout: &Layout, tasks: &[Task], anyway: bool) -> Result<()> {
         };
         switch_units("enable", unit.as_slice())?;
         record.open.remove(&task);
+        record.inherited.remove(&task);
         record.save(layout)?;
         tell(&format!("Done: {task}."));
     }

@@ -15,9 +15,10 @@ use tributary_service::address::Host;
 use tributary_service::settings::load_from;
 use tributary_service::topology::stored::StoredTopology;
 
-use crate::admin::backup::{own_nodes, restore_observer};
+use crate::admin::backup::place::restore_observer;
 use crate::admin::deploy::files::Holder;
-use crate::admin::machines::addresses;
+use crate::admin::local_nodes::own_nodes;
+use crate::admin::machines::local_addresses;
 use crate::admin::machines::machine::machine_of;
 use crate::cluster::layout::Layout;
 use crate::directory::{self, INSTALLED};
@@ -84,7 +85,7 @@ pub fn moved_hosts(
         return Ok(BTreeMap::new());
     }
     let listed = || ledger.into_iter().flat_map(|it| &it.processes);
-    let mut hosts = addresses::hosts(layout.root())?;
+    let mut hosts = local_addresses::hosts(layout.root())?;
     for (name, _) in given {
         let is_known =
             hosts.contains_key(name) || listed().any(|it| machine_of(it) == name.as_str());
@@ -105,7 +106,7 @@ pub fn moved_hosts(
 pub fn set_hosts(layout: &Layout, hosts: &BTreeMap<String, Host>) -> Result<()> {
     for root in directories(layout)? {
         if !hosts.is_empty() && Layout::new(&root).topology().exists() {
-            addresses::set_offline(&root, hosts)?;
+            local_addresses::set_offline(&root, hosts)?;
         }
     }
     Ok(())
@@ -170,4 +171,9 @@ pub fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
     let failed = || format!("cannot list {}", folder.display());
     let all = folder.read_dir().with_context(failed)?;
     all.map(|entry| entry.map(|it| it.path()).with_context(failed)).collect()
+}
+
+/// Only for a blocking task of the runtime.
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Handle::current().block_on(future)
 }

@@ -10,7 +10,7 @@ use tributary_client::{Restore, load_genesis};
 use tributary_files::PUBLIC_MODE;
 use tributary_host::backup::{Manifest, Restoration, Roots};
 use tributary_service::address::Host;
-use tributary_types::Hash;
+use tributary_types::{Hash, TimeMs};
 
 use super::machine::state_directory;
 use super::tasks::{self, Task};
@@ -42,6 +42,9 @@ pub struct Record {
     /// Whether the units of gateway and backup are disabled until their tasks are done.
     pub holds_units: bool,
     pub open: BTreeSet<Task>,
+    /// Where the tasks begin that earlier restores left open. `None` is the cluster's start.
+    #[serde(default)]
+    pub inherited: BTreeMap<Task, Option<TimeMs>>,
 }
 
 impl Record {
@@ -55,6 +58,7 @@ impl Record {
             stage: Stage::Begun,
             holds_units: false,
             open: BTreeSet::new(),
+            inherited: BTreeMap::new(),
         }
     }
 
@@ -88,6 +92,9 @@ impl Record {
     pub fn inherit(&mut self, earlier: &Self) {
         self.holds_units |= earlier.holds_units && !earlier.is_complete();
         self.open.extend(earlier.open.get(&Task::Database));
+        // An interrupted restore has not opened its tasks yet.
+        self.inherited.clone_from(&earlier.inherited);
+        self.inherited.extend(earlier.open.iter().map(|task| (*task, earlier.start_of(*task))));
     }
 
     fn is_complete(&self) -> bool {
@@ -100,8 +107,21 @@ impl Record {
 
     /// The time of the earliest cut.
     pub fn since(&self) -> String {
-        let earliest = self.restore.cuts.iter().map(|cut| cut.time).min();
-        earliest.map_or_else(|| "the cluster's start".to_owned(), iso)
+        shown(self.earliest_cut())
+    }
+
+    /// The time from which this task must make up for losses.
+    pub fn since_for(&self, task: Task) -> String {
+        shown(self.start_of(task))
+    }
+
+    fn earliest_cut(&self) -> Option<TimeMs> {
+        self.restore.cuts.iter().map(|cut| cut.time).min()
+    }
+
+    fn start_of(&self, task: Task) -> Option<TimeMs> {
+        let own = self.earliest_cut();
+        self.inherited.get(&task).map_or(own, |earlier| own.min(*earlier))
     }
 
     pub fn tell_open(&self) {
@@ -110,10 +130,17 @@ impl Record {
             return;
         }
         self.missing.iter().for_each(|it| tell(&format!("warning: {it}")));
-        tell(&format!("Still to do, for everything since {}:", self.since()));
-        tasks::tell_all(&self.open);
+        let open = Vec::from_iter(self.open.iter().copied());
+        for group in open.chunk_by(|a, b| self.start_of(*a) == self.start_of(*b)) {
+            tell(&format!("Still to do, for everything since {}:", self.since_for(group[0])));
+            tasks::tell_all(&group.iter().copied().collect());
+        }
         tell("After each: `tributary recovery done TASK`. Until then, `status` repeats it.");
     }
+}
+
+fn shown(time: Option<TimeMs>) -> String {
+    time.map_or_else(|| "the cluster's start".to_owned(), iso)
 }
 
 /// Keeps other `recovery` commands out until it is dropped.

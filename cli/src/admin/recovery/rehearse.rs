@@ -10,8 +10,9 @@ use tributary_database::{Database, Location};
 use tributary_host::backup::{self, Report, Restoration};
 use tributary_ledger::Genesis;
 
-use super::{block_on, machine, tasks};
-use crate::admin::backup::{Place, open};
+use super::machine::{self, block_on};
+use super::tasks;
+use crate::admin::backup::place::{Place, open};
 use crate::exit::tell;
 
 #[derive(Debug, Args)]

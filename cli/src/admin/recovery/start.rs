@@ -19,10 +19,11 @@ use tributary_reports::status::view::ClusterView;
 use tributary_service::address::Host;
 use tributary_service::data_dir;
 
+use super::barrier;
+use super::machine::{self, block_on};
 use super::record::{self, Record, Stage};
 use super::tasks::{self, Task};
-use super::{barrier, block_on, machine};
-use crate::admin::backup::{Place, hand_over, open, parse_location, print_tips};
+use crate::admin::backup::place::{Place, hand_over, open, parse_location, print_tips};
 use crate::admin::status::look_at_processes;
 use crate::cluster::layout::Layout;
 use crate::confirm::is_yes;
@@ -146,7 +147,8 @@ fn source(arguments: &StartArguments, format: Format) -> Result<Option<Source>> 
     if let Some(file) = &arguments.like {
         let (other, stage) = (Record::read(file)?, Stage::Begun);
         let topology = other.roots.clone().context("that machine is not restored yet")?.topology;
-        let record = Record { stage, holds_units: false, open: BTreeSet::new(), ..other };
+        let (open, inherited) = (BTreeSet::new(), BTreeMap::new());
+        let record = Record { stage, holds_units: false, open, inherited, ..other };
         return Ok(Some(Source { backup: None, record, topology }));
     }
     let Some((directory, key)) = arguments.directory.clone().zip(arguments.key.clone()) else {
@@ -188,11 +190,14 @@ impl Recovery<'_> {
 
     fn resume(&mut self, earlier: Record) -> Result<()> {
         self.record = earlier;
-        if let Some(NodeConfig { name, .. }) = self.unrestored()?.first() {
-            bail!(
+        for NodeConfig { name, data_dir: data, .. } in self.unrestored()? {
+            // Rebuilt data have no mark. Nor have old ones, but a finished recovery starts nothing.
+            ensure!(
+                self.record.stage == Stage::Finished && data_dir::check(&data).is_ok(),
                 "{name} has lost its data since this restore, and must get them from the other \
                  nodes: see {LOST_DISK}. To roll back all machines once more, add --again"
             );
+            tell(&format!("The data of {name} were replaced since. `tributary status` checks them."));
         }
         tell("This machine is already restored, and keeps its data. --again would replace them.");
         if self.arguments.database.is_some() || !self.arguments.address.is_empty() {

@@ -14,7 +14,7 @@ use tributary_service::topology::addresses::{OVERRIDES_MAX, Override, machine_of
 use tributary_service::topology::stored::StoredTopology;
 use tributary_service::{Address, Topology};
 
-use crate::admin::machines::addresses::{command, overrides, own_machine};
+use crate::admin::machines::local_addresses::{command, overrides, own_machine};
 use crate::cluster::layout::Layout;
 
 /// An override, and the process that has it. `None` stands for this directory.

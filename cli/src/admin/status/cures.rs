@@ -6,8 +6,8 @@ use tributary_reports::status::findings::{Cure, Finding, Level, TOO_SLOW};
 use tributary_reports::status::view::ClusterView;
 
 use super::machine::{self, Own, RECENT_LINES, Setting, real_path};
-use crate::cluster::is_supervised;
 use crate::cluster::layout::Layout;
+use crate::cluster::processes::is_supervised;
 use crate::directory::installed;
 use crate::output::quoted;
 

@@ -42,7 +42,7 @@ pub fn amend(layout: &Layout, findings: &mut Vec<Finding>) {
         findings.push(Finding::error("recovery", text));
     }
     findings.extend(record.open.iter().map(|task| {
-        let (since, what) = (record.since(), task.text());
+        let (since, what) = (record.since_for(*task), task.text());
         let text =
             format!("after the restore to {since}, {what} Then: `tributary recovery done {task}`.");
         Finding::warning(format!("recovery {task}"), text)

@@ -18,7 +18,7 @@ use tributary_ledger::Genesis;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::{stop_signal, survive_hangups};
 use tributary_service::topology_file::TopologyFile;
-use tributary_service::{Supervisor, runtime, telemetry, wall_clock};
+use tributary_service::{Supervisor, Topology, UNRESOLVED, runtime, telemetry, wall_clock};
 use tributary_transport::topology::TopologyPoll;
 use tributary_transport::{Credentials, Endpoint, Outage, Renewal};
 use tributary_types::{BlockHeight, ChainId, TimeMs};
@@ -42,6 +42,8 @@ const CHECKPOINT_RETRY_PAUSE: Duration = Duration::from_secs(600);
 const READY_LAG_MAX: Duration = Duration::from_secs(30);
 /// How long the threads get to end. To interrupt them harms nothing.
 const STOP_WAIT: Duration = Duration::from_secs(10);
+/// How long the first run waits for the addresses of host names.
+const NAMES_WAIT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 
 const HELP: &[(&str, &str)] = &[
@@ -134,6 +136,17 @@ pub fn follow(
     ended
 }
 
+/// Waits for the lookups, because a run keeps its addresses until it ends.
+async fn first_topology(file: &mut TopologyFile) -> Topology {
+    let deadline = Instant::now() + NAMES_WAIT;
+    let mut topology = file.changed().unwrap_or_default();
+    while topology.nodes.iter().any(|it| it.address == UNRESOLVED) && Instant::now() < deadline {
+        sleep(POLL).await;
+        topology = file.changed_with_nodes().unwrap_or(topology);
+    }
+    topology
+}
+
 impl Follower {
     async fn supervise(self: Arc<Self>) -> Result<(), BackupError> {
         let (supervisor, mut failures) = Supervisor::new();
@@ -192,7 +205,7 @@ impl Follower {
 
     async fn run_for_ever(&self, endpoint: &Endpoint) -> Infallible {
         let mut file = TopologyFile::new(self.options.topology.clone());
-        let (mut topology, outage) = (file.changed().unwrap_or_default(), Outage::default());
+        let (mut topology, outage) = (first_topology(&mut file).await, Outage::default());
         let (mut told, mut last_full_run) = (JoinSet::new(), self.started);
         loop {
             let mut nodes = Nodes::new(&self.genesis, &topology, endpoint.clone());
