@@ -14,13 +14,15 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{ClientConfig, load_genesis};
 use tributary_host::NodeConfig;
-use tributary_host::backup::{self, Backup, BackupError, FollowOptions, Manifest, OldData, Repacked, Replayed, Report, Start};
+use tributary_host::backup::{
+    self, Backup, BackupError, FollowOptions, Manifest, OldData, Repacked, Replayed, Report, Start,
+};
 use tributary_host::cluster::chains_of;
+use tributary_service::Topology;
 use tributary_service::data_dir::DataDirError;
 use tributary_service::keys::write_seed;
 use tributary_service::settings::load_from;
 use tributary_service::topology::stored::StoredTopology;
-use tributary_service::Topology;
 use tributary_types::ChainId;
 
 use self::access::{auditor, newest_topology};

@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use tributary_client::ClientConfig;
 use tributary_host::backup;
-use tributary_service::topology::stored::StoredTopology;
 use tributary_service::Topology;
+use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::Role;
 
 use crate::admin::status::topology;

@@ -6,8 +6,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, ensure};
-use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use serde_json::json;
 use tributary_client::load_genesis;
 use tributary_host::NodeConfig;

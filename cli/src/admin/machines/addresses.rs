@@ -7,13 +7,15 @@ use anyhow::{Error, Result, ensure};
 use clap::Args;
 use tributary_client::{Client, ConnectError, ListedAddress, ListedProcess};
 use tributary_reports::status::view::{ProcessView, State};
+use tributary_service::Address;
 use tributary_service::address::Host;
 use tributary_service::own_address::is_here;
 use tributary_service::topology::addresses::LocalAddresses;
-use tributary_service::Address;
 
 use super::listing::Listing;
-use super::local_addresses::{Hosts, check_reachable, command, hosts, overrides, own_machine, set_offline};
+use super::local_addresses::{
+    Hosts, check_reachable, command, hosts, overrides, own_machine, set_offline,
+};
 use super::machine::{check_known, machine_of, machine_of_name};
 use super::plan::DryRun;
 use crate::admin::status::{RETRY_PAUSE, look_at_processes};

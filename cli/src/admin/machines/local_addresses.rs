@@ -5,10 +5,10 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use tributary_reports::status::processes;
+use tributary_service::Topology;
 use tributary_service::address::Host;
 use tributary_service::topology::addresses::{LocalAddresses, Override};
 use tributary_service::topology::stored::StoredTopology;
-use tributary_service::Topology;
 
 use super::machine::machine_of_name;
 use crate::admin::deploy::files::{MACHINE, Request};

@@ -197,7 +197,9 @@ impl Recovery<'_> {
                 "{name} has lost its data since this restore, and must get them from the other \
                  nodes: see {LOST_DISK}. To roll back all machines once more, add --again"
             );
-            tell(&format!("The data of {name} were replaced since. `tributary status` checks them."));
+            tell(&format!(
+                "The data of {name} were replaced since. `tributary status` checks them."
+            ));
         }
         tell("This machine is already restored, and keeps its data. --again would replace them.");
         if self.arguments.database.is_some() || !self.arguments.address.is_empty() {
