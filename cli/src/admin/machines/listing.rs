@@ -345,7 +345,8 @@ fn check_addresses(
     let is_changed = |new: &&ListedProcess| {
         now.process(new.name.as_str()).is_none_or(|old| addresses(old) != addresses(new))
     };
-    for new in processes.iter().filter(is_changed) {
+    // A removed name has its own refusal.
+    for new in processes.iter().filter(is_changed).filter(|it| !now.has_removed(it.name.as_str())) {
         for other in processes.iter().filter(|other| other.name != new.name) {
             let (first, second) = (machine_of(other), machine_of(new));
             if may_share.iter().any(|it| *it == [first, second] || *it == [second, first]) {
