@@ -315,7 +315,7 @@ pub enum UserCommand {
     /// --cluster is /etc/tributary by default.
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Restore this machine after a disaster, and track what is left to do.
+    /// Restore this machine after a disaster, and list open tasks.
     ///
     /// --cluster is /etc/tributary by default.
     #[command(subcommand)]

@@ -10,6 +10,7 @@ use tributary_host::backup::{self, BackupError, Report};
 use tributary_objects::Location;
 use tributary_service::Topology;
 use tributary_service::settings::load_from;
+use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::Credentials;
 
 use super::access::{auditor, newest_topology};
@@ -32,6 +33,17 @@ pub struct Sources {
 
 pub fn run(layout: &Layout, place: &Place, sources: &Sources) -> Result<Report> {
     let genesis = load_genesis(&layout.genesis()).context("see --cluster")?;
+    let store = open(place)?;
+    // Without a quorum no node proves the topology, and the backup may know later machines than this
+    // directory. A new place has no manifest, and `salvage` reports an unreadable one.
+    if let Ok(manifest) = store.manifest()
+        && let Some(proof) = manifest.topology()
+    {
+        let stored = StoredTopology::of(&layout.topology());
+        if stored.newest().is_none_or(|known| known.version() < proof.version()) {
+            stored.store(proof, &genesis).context("cannot use the backup's topology")?;
+        }
+    }
     let (all, credentials) = match auditor(layout) {
         Ok(config) => (newest_topology(layout, &config)?, vec![config.credentials]),
         // A charter admits no new auditor while the HF chain is down.
@@ -48,7 +60,7 @@ pub fn run(layout: &Layout, place: &Place, sources: &Sources) -> Result<Report> 
         let is_known = all.node(name).is_some() || all.observers.iter().any(|it| it.name == *name);
         ensure!(is_known, "the topology has no node or observer named {name}");
     }
-    let report = backup::salvage(&open(place)?, &genesis, &all, &credentials, &sources.without);
+    let report = backup::salvage(&store, &genesis, &all, &credentials, &sources.without);
     if let Err(error @ BackupError::InUse(_)) = &report {
         bail!("{error}: stop it first, with `systemctl stop tributary-backup`");
     }
