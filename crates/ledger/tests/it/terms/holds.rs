@@ -165,7 +165,7 @@ fn the_legs_of_a_capture_stay_within_the_hold_and_its_merchants_institution() {
 fn from_rules_9_an_empty_block_leaps_to_the_earliest_clock_and_releases_holds() {
     let mut scene = Scene::new();
     scene.hold(900);
-    assert_eq!(scene.pay(50, keyed("order", FOR_AN_HOUR)).code, Committed);
+    assert_eq!(scene.pay(50, keyed("order", FOR_AN_HOUR)).code, Held);
     let hours = |scene: &Scene, clocks: &[u64], batches: Vec<Batch>| {
         let now = scene.world.now;
         let clocks = (0..).zip(clocks).map(|(validator, hours)| ClockReport {
