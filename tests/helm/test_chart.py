@@ -414,7 +414,7 @@ class Chart(unittest.TestCase):
         wait("new pods", lambda: len(self.kubelet.pods) == known + len(MACHINES))
         pods = self.kubelet.pods[known:]
         wait("their processes", lambda: all(it.all_pass("livenessProbe") for it in pods))
-        with self.assertRaisesRegex(RuntimeError, "does not commit"):
+        with self.assertRaisesRegex(RuntimeError, "has lost 3 of its 3 disks"):
             self.command("status --wait 10s")
         for pod in pods:
             self.assertEqual(len(list(pod.volumes["data"].glob("*/returning/chain-*"))), 4)

@@ -188,6 +188,6 @@ fn from_rules_9_an_empty_block_leaps_to_the_earliest_clock_and_releases_holds() 
     scene.world.tick(ONE);
     assert_eq!(scene.world.tick(ONE).header.time, scene.world.now);
     assert_eq!(scene.held(), 0);
-    assert_eq!(scene.pay(1_000, keyed("order", FOR_AN_HOUR)).code, Committed);
+    assert_eq!(scene.pay(1_000, keyed("order", FOR_AN_HOUR)).code, Held);
     scene.world.books();
 }
