@@ -26,7 +26,7 @@ pub struct Sources {
     /// Do not ask this node or observer. Repeatable.
     #[arg(long, value_name = "NAME")]
     without: Vec<String>,
-    /// The configuration of a further node whose certificate may be used, if there is no auditor. Repeatable.
+    /// The configuration of another node whose certificate may be used, if there is no auditor. Repeatable.
     #[arg(long, value_name = "CONFIG")]
     as_node: Vec<PathBuf>,
 }

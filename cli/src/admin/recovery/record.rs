@@ -88,7 +88,7 @@ impl Record {
             .with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Takes over what a further restore does not settle.
+    /// Takes over what a later restore does not settle.
     pub fn inherit(&mut self, earlier: &Self) {
         self.holds_units |= earlier.holds_units && !earlier.is_complete();
         self.open.extend(earlier.open.get(&Task::Database));
