@@ -120,7 +120,10 @@ impl Core {
 
     /// Whether an order or a loan keeps the proxy from paying this amount at once.
     pub(crate) fn lacks_grant(&self, proxy: &Proxy, amount: Amount, on_credit: bool) -> bool {
-        let covers = |it: &KeptGrant| amount <= it.kept && (on_credit || !it.on_credit);
+        // Smaller orders would otherwise spend a part of every loan before its order comes again.
+        let covers = |it: &KeptGrant| {
+            if it.on_credit { on_credit && amount == it.kept } else { amount <= it.kept }
+        };
         self.is_grants_only(proxy) && !self.floats.get().grant(proxy.id).is_some_and(covers)
     }
 

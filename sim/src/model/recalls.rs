@@ -252,9 +252,13 @@ impl Chain {
         self.floats.grants.get(&id).map_or(0, |it| it.kept)
     }
 
-    /// A grant on credit serves only a payment that asks for credit.
+    /// A grant on credit serves only a payment of its amount that asks for credit.
     pub(crate) fn lacks_grant(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
-        let grant = self.floats.grants.get(&id).filter(|it| on_credit || !it.on_credit);
+        let grant = self
+            .floats
+            .grants
+            .get(&id)
+            .filter(|it| !it.on_credit || on_credit && it.kept == amount);
         self.is_grants_only(id) && grant.map_or(0, |it| it.kept) < amount
     }
 

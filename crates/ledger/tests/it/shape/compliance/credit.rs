@@ -249,7 +249,7 @@ fn other_claims_do_not_starve_an_order_on_credit() {
 }
 
 #[test]
-fn an_order_claims_again_at_once_when_a_smaller_one_has_spent_of_its_grant() {
+fn a_smaller_order_leaves_a_loan_to_its_order_and_claims_right_after_it() {
     let (mut it, [ann, dan, ..]) = platform();
     it.allow_credit(dan, 1000);
     let order = |minor| transaction(ann, &[on_credit(dan, ann, minor)]);
@@ -260,7 +260,8 @@ fn an_order_claims_again_at_once_when_a_smaller_one_has_spent_of_its_grant() {
         requested(&it).is_none()
     });
     assert!(is_granted);
-    assert_eq!(it.world.transact_all(ONE, &[order(5), order(80)]), [Committed, FloatTooLow]);
-    assert_eq!(requested(&it).map(|it| it.get()), Some(80));
-    assert_eq!((it.transact(ann, &[on_credit(dan, ann, 80)]), it.owes(dan)), (Committed, 85));
+    let codes = it.world.transact_all(ONE, &[5, 80, 5].map(order));
+    assert_eq!(codes, [FloatTooLow, Committed, FloatTooLow]);
+    assert_eq!(requested(&it).map(|it| it.get()), Some(5));
+    assert_eq!((it.transact(ann, &[on_credit(dan, ann, 5)]), it.owes(dan)), (Committed, 85));
 }
