@@ -10,6 +10,8 @@ use crate::receipt::Receipt;
 const KIND_SHIFT: u32 = 76;
 const KIND_BITS: u128 = 0xf << KIND_SHIFT;
 const UUID_VERSION: u128 = 7 << KIND_SHIFT;
+/// The kind of [`Link::PartOf`] for a leg that draws on a hold.
+const HELD_PART: u128 = 15;
 
 /// What a payment belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -80,6 +82,12 @@ impl Link {
             Self::Repayment(id) => detail(14, id),
         }
     }
+
+    /// The detail of a leg of this transaction that [draws on a hold](Receipt::is_held_leg).
+    #[must_use]
+    pub const fn held_leg_detail(transaction: PaymentId) -> Amount {
+        detail(HELD_PART, transaction)
+    }
 }
 
 const fn detail(kind: u128, id: PaymentId) -> Amount {
@@ -104,12 +112,18 @@ impl Receipt {
             5 => Some(Link::SeizedBy(id)),
             6..=9 => Some(Link::ExchangeOf(id)),
             10 => Some(Link::CorrectionOf(id)),
-            11 => Some(Link::PartOf(id)),
+            11 | HELD_PART => Some(Link::PartOf(id)),
             12 => Some(Link::ReversalIn(id)),
             13 => Some(Link::Loan(id)),
             14 => Some(Link::Repayment(id)),
             _ => None,
         }
+    }
+
+    /// Whether it is a leg of a transaction that draws on a hold. The transaction's terms name the hold.
+    #[must_use]
+    pub fn is_held_leg(&self) -> bool {
+        (self.detail.get() & KIND_BITS) >> KIND_SHIFT == HELD_PART && self.link().is_some()
     }
 
     /// `None` unless the [link](Self::link) names an exchange.

@@ -16,10 +16,10 @@ pub(super) fn executed(
     let (mut ordered, mut booked) = (Vec::new(), Vec::new());
     for outcome in outcomes {
         let own = outcome.payment;
-        if let Some(link @ (Link::PartOf(_) | Link::ReversalIn(_))) = outcome.receipt.link()
+        if let Some(Link::PartOf(_) | Link::ReversalIn(_)) = outcome.receipt.link()
             && outcome.is_paid()
         {
-            booked.push((link.to_detail(), own.debit, own.credit, own.amount, own.asset));
+            booked.push((outcome.receipt.detail, own.debit, own.credit, own.amount, own.asset));
         }
         let Some(terms) = outcome.purpose().and_then(Purpose::transaction) else { continue };
         if !outcome.is_paid() {
@@ -42,7 +42,8 @@ pub(super) fn executed(
             if !is_held && !outcome.is_sent_for(leg.payer, &authority.successors) {
                 return Err(format!("{leg:?} is booked for {:?}", outcome.institution));
             }
-            ordered.push((link.to_detail(), leg.payer, leg.payee, leg.amount, own.asset));
+            let detail = if is_held { Link::held_leg_detail(own.id) } else { link.to_detail() };
+            ordered.push((detail, leg.payer, leg.payee, leg.amount, own.asset));
         }
     }
     // A block lists all submitted legs before the others.

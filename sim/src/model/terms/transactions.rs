@@ -15,7 +15,6 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Link, PaymentKind, Receipt};
 
 use self::funds::Funds;
-use super::linked;
 use crate::features::charter::model::Business;
 use crate::model::chain::{Chain, Refused, SignedPayment};
 
@@ -156,14 +155,17 @@ impl Chain {
             if let Some(loan) = funds.loans.get(&place) {
                 self.pay_loan(loan, own.id);
             }
+            let detail =
+                if is_held(*funding) { Link::held_leg_detail(own.id) } else { link.to_detail() };
             if leg == own {
-                receipt = Some(self.move_money(leg, self.block.position()));
+                receipt = Some(Receipt { detail, ..self.move_money(leg, self.block.position()) });
             } else {
                 self.pay_added_leg(leg, link);
+                self.block.late.last_mut().expect("the leg is paid").1.detail = detail;
             }
         }
         funds.drawn_floats().for_each(|it| self.spend_grant(it.id, it.need));
-        linked(receipt.expect("the record is one of the legs"), link)
+        receipt.expect("the record is one of the legs")
     }
 }
 

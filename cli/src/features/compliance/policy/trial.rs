@@ -33,9 +33,8 @@ const IN_TABLE: &[&str] = &["rule", "then", "account", "payments", "amount", "fe
 const APPROXIMATE: &str = "This is an estimate. It tests only this file, and only payments that were \
     accepted. What it refuses does not count towards the totals, but balances stay as they really \
     were, with held money in them. It takes every approval as given, and every fee as payable. \
-    It tests no issuer and no capture. Its fees count towards the totals only with --own.";
-const WITH_TRANSACTIONS: &str =
-    "A transaction's leg from a hold is tested and counted again here, which a chain does not do.";
+    It tests no issuer, no capture and no leg from a hold. Its fees count towards the totals \
+    only with --own.";
 const WITHOUT_PROFILES: &str =
     "A member's warehouse has no levels and tags, so every account has level 0 and no tags here.";
 
@@ -125,7 +124,6 @@ async fn report(
     }
     let mut notes = vec![APPROXIMATE];
     notes.extend((summary.scope != WarehouseScope::Cluster).then_some(WITHOUT_PROFILES));
-    notes.extend(replay.has_transactions.then_some(WITH_TRANSACTIONS));
     let until = summary.heads.values().map(|it| it.time).max().map(iso).unwrap_or_default();
     let tested = replay.tested;
     print(

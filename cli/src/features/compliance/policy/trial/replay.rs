@@ -24,7 +24,6 @@ pub struct Replay {
     exchanges: HashMap<PaymentId, [Payment; 2]>,
     /// The accepted payments of the period. A split, an exchange or a transaction is one.
     pub tested: u64,
-    pub has_transactions: bool,
     /// By the rule's place and the tested account.
     pub findings: BTreeMap<(u8, AccountId), Finding>,
 }
@@ -49,18 +48,8 @@ struct Customer {
 
 impl Replay {
     pub fn new(policy: ReleasedPolicy, scope: Scope, period: Range<TimeMs>) -> Self {
-        let (customers, stopped, exchanges, has_transactions, findings) = Default::default();
-        Self {
-            policy,
-            scope,
-            period,
-            customers,
-            stopped,
-            exchanges,
-            tested: 0,
-            has_transactions,
-            findings,
-        }
+        let (customers, stopped, exchanges, findings) = Default::default();
+        Self { policy, scope, period, customers, stopped, exchanges, tested: 0, findings }
     }
 
     pub fn add(&mut self, block: &BlockContent) {
@@ -69,6 +58,8 @@ impl Replay {
             <[BTreeMap<PaymentId, Vec<Payment>>; 3]>::default();
         for event in &block.events {
             let group = match event.receipt.link() {
+                // Its hold was tested and counted.
+                _ if event.receipt.is_held_leg() => continue,
                 Some(Link::LegOf(first)) => splits.entry(first),
                 Some(Link::PartOf(id) | Link::ReversalIn(id)) => transactions.entry(id),
                 Some(Link::Loan(id)) => loans.entry(id),
@@ -128,7 +119,6 @@ impl Replay {
     fn transact(&mut self, legs: &[Payment], loans: &[Payment], time: TimeMs) {
         let is_in_force = self.period.contains(&time);
         self.tested += u64::from(is_in_force);
-        self.has_transactions = true;
         // A loan counts as received, except for the reversal of a top-up.
         let loans = loans.iter().filter(|_| !legs[0].credit.class().may_be_negative());
         let payer =
@@ -412,6 +402,25 @@ mod tests {
             replay.transact(&[paid, paid], &[loan], TIME);
             assert_eq!(replay.customers[&ann()].today, totals);
             assert_eq!((replay.tested, replay.findings[&(0, ann())].payments), (1, 1));
+        }
+    }
+
+    #[test]
+    fn a_leg_from_a_hold_counts_only_as_the_hold() {
+        let payment = exchange(ann(), false)[0];
+        let hold = Receipt::refused(OutcomeCode::Held, Amount::ZERO);
+        let [held, tip] = [Link::held_leg_detail(payment.id), Link::PartOf(payment.id).to_detail()]
+            .map(|detail| Receipt::refused(OutcomeCode::Committed, detail));
+        for (receipts, paid, tested) in [([hold, held, held], 100, 1), ([hold, held, tip], 200, 2)]
+        {
+            let mut replay = replay_of(None, vec![fee(PaymentKind::Payment, 3)]);
+            let stages = [Stage::Submitted, Stage::Submitted, Stage::Leg];
+            let (position, time) = (Position::NONE, TIME);
+            let event = |(receipt, stage)| Event { position, time, payment, receipt, stage };
+            let events = receipts.into_iter().zip(stages).map(event).collect();
+            replay.add(&BlockContent { time, events, operations: Vec::new() });
+            assert_eq!(replay.customers[&ann()].today, [paid, 0]);
+            assert_eq!((replay.tested, replay.findings[&(0, ann())].payments), (tested, tested));
         }
     }
 

@@ -97,6 +97,18 @@ fn each_order_of_a_ride_platform_is_one_transaction() {
 }
 
 #[test]
+fn the_receipt_of_a_leg_tells_whether_it_draws_on_a_hold() {
+    let (mut it, [ann, dan, ..]) = platform();
+    let hold = it.ann_holds(100);
+    let legs = [from_hold(&hold, dan, 60), leg(ann, dan, 5), from_hold(&hold, dan, 10)];
+    let (payment, terms) = it.world.request(transaction(ann, &legs));
+    assert_eq!(it.send(&payment, &Some(terms)).code, Committed);
+    let receipts = [0, 1, 2].map(|index| it.world.proved_payment(ONE, index).receipt);
+    assert_eq!(receipts.map(|it| it.link()), [Some(Link::PartOf(payment.id)); 3]);
+    assert_eq!(receipts.map(|it| it.is_held_leg()), [true, false, true]);
+}
+
+#[test]
 fn one_bad_leg_refuses_a_transaction_and_moves_nothing() {
     let (mut it, all @ [ann, dan, shop, _]) = platform();
     let [bob, frozen] = ["bob", "frozen"].map(|name| it.world.open(name, ONE, 9_000));
