@@ -203,6 +203,6 @@ fn check_transactions_and_debts(cluster: &Cluster, options: &[&str]) {
         "leg,110.00,{order}\nloan,10.00,{order}\nrepayment,2.00,\nreversal,2.00,{reversal}"
     );
     assert_eq!(sql(cluster, options, legs), sums);
-    let debts = "select borrowed, repaid, written_off, debt from debts";
-    assert_eq!(sql(cluster, options, debts), "10.00,2.00,3.00,5.00");
+    let debts = "select lender_name, borrowed, repaid, written_off, debt from debts";
+    assert_eq!(sql(cluster, options, debts), "platform,10.00,2.00,3.00,5.00");
 }

@@ -80,6 +80,8 @@ pub enum StatusCommand {
     /// Close it. A customer's account must be empty; a merchant can still withdraw.
     ///
     /// You cannot undo it. Only a returned withdrawal reopens a customer's account, as frozen.
+    /// A closed lender is still repaid, but its debtors can borrow no more. The view `debts` of
+    /// `warehouse sql` lists them.
     Close {
         /// Its name or id.
         name: Name,

@@ -77,10 +77,12 @@ LEFT JOIN currencies r ON r.asset = e.received_asset;
 CREATE OR REPLACE VIEW transaction_legs AS
 SELECT o.date, o.time,
     CASE WHEN o.role IN ('leg', 'reversal') OR o.named <> o.id THEN o.named END AS "transaction",
-    o.id, o.role, o.debit AS payer, o.credit AS payee, o.amount * c.unit AS amount, c.currency, o.reference, o.chain
+    o.id, o.role, o.debit AS payer, o.credit AS payee, o.amount * c.unit AS amount, c.currency, o.reference, o.chain,
+    o.digits[13] = 'f' AS from_hold
 FROM (
     SELECT *, lpad(lower(hex(CAST(detail AS HUGEINT))), 32, '0') AS digits,
-        CASE digits[13] WHEN 'b' THEN 'leg' WHEN 'c' THEN 'reversal' WHEN 'd' THEN 'loan' WHEN 'e' THEN 'repayment' END AS role,
+        CASE digits[13] WHEN 'b' THEN 'leg' WHEN 'f' THEN 'leg' WHEN 'c' THEN 'reversal'
+            WHEN 'd' THEN 'loan' WHEN 'e' THEN 'repayment' END AS role,
         CAST(CAST(digits[:12] || '7' || digits[14:] AS UUID) AS VARCHAR) AS named
     FROM outcomes
     WHERE code = 'committed' AND NOT replay AND detail IS NOT NULL
@@ -89,12 +91,14 @@ LEFT JOIN currencies c ON c.asset = o.asset
 WHERE o.role IS NOT NULL;
 
 -- It sums the selected days. A member's warehouse has neither blocks nor operations, so it knows no write-offs.
+-- A debtor cannot change its lender, so the whole debt is owed to the latest one.
 CREATE OR REPLACE VIEW debts AS
-SELECT d.account, d.currency, d.borrowed, d.repaid,
+SELECT d.account, d.lender, m.name AS lender_name, d.currency, d.borrowed, d.repaid,
     CASE WHEN EXISTS (FROM blocks) THEN coalesce(w.amount, 0) * c.unit END AS written_off,
     CASE WHEN EXISTS (FROM blocks) THEN d.borrowed - d.repaid - coalesce(w.amount, 0) * c.unit END AS debt
 FROM (
     SELECT CASE role WHEN 'loan' THEN payee ELSE payer END AS account, currency,
+        arg_max(CASE role WHEN 'loan' THEN payer ELSE payee END, (time, role = 'loan')) AS lender,
         coalesce(sum(amount) FILTER (role = 'loan'), 0) AS borrowed,
         coalesce(sum(amount) FILTER (role = 'repayment'), 0) AS repaid
     FROM transaction_legs
@@ -107,6 +111,7 @@ LEFT JOIN (
     WHERE action = 'change_credit' AND code = 'committed' AND NOT replay
     GROUP BY ALL
 ) w ON w.account = d.account
+LEFT JOIN merchants m ON m.account = d.lender
 LEFT JOIN currencies c ON c.currency = d.currency;
 
 -- A public cell needs so many payers, and its two largest may have paid at most this share.
