@@ -15,7 +15,7 @@ AMOUNTS = (
     "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed",
     "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark",
     "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max",
-    "debt", "limit", "written_off", "written_off_before",
+    "debt", "limit", "written_off", "written_off_before", "transferred",
 )  # fmt: skip
 HEAD = "Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit."
 PYTHON = {

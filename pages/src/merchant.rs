@@ -161,7 +161,13 @@ async fn payment_count(visit: &Visit, view: &MerchantView, deadline: Instant) ->
 
 pub async fn proof(visit: Visit) -> Outcome {
     let shop = Shop::open(&visit).await?;
-    let totals = MerchantTotals::of(&shop.view);
+    let mut totals = MerchantTotals::of(&shop.view);
+    let read = timeout_at(Instant::now() + READ_WAIT, visit.client.transferred(&shop.view)).await;
+    let transferred = read.ok().and_then(Result::ok).flatten();
+    if let Some(sum) = transferred {
+        (totals.refunded, totals.paid_out) =
+            (totals.refunded.minus(sum), totals.paid_out.plus(sum));
+    }
     let mut table =
         Table::new("Sums since the account was opened", &["Since the beginning", ">Amount"]);
     for term in Term::of_totals(&totals) {
@@ -169,7 +175,10 @@ pub async fn proof(visit: Visit) -> Outcome {
     }
     table.push([cell::text("Balance"), cell::money(&shop.money(shop.view.balance))]);
     let content = html! { div.pair {
-        section.sum { h2 { "How the balance adds up" } (table) }
+        section.sum {
+            h2 { "How the balance adds up" } (table)
+            @if transferred.is_none() { p { "Refunds and payouts may include commission and other transfers just now." } }
+        }
         (frame::proof(&format!("/app/proofs/accounts/{}", shop.view.account), "this balance"))
     } };
     shop.show("Proof", Live::Events(shop.view.account), Some(&table), &content)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 use tributary_client::{
     AccountClass, AccountId, AccountName, AccountStatus, Action, Amount, AssetCode, Balance,
     FloatPolicy, MerchantFunds, MerchantTotals, MerchantView, SetFloat, operation,
@@ -25,7 +26,7 @@ use crate::accounts::onboarding::{
 };
 use crate::accounts::{Account, in_path, no_such_account};
 use crate::api::Api;
-use crate::limits::PAGE_ENTRIES_MAX;
+use crate::limits::{CHAIN_ANSWER_TIME_MAX, PAGE_ENTRIES_MAX};
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::server::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
@@ -117,13 +118,18 @@ pub struct Merchant {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     on_its_way: Option<Balance>,
-    /// Payments of customers.
+    /// Payments of customers, and legs from merchants in customers' transactions.
     #[schema(value_type = String)]
     received: Balance,
-    /// Refunds and payouts to customers.
+    /// Refunds and payouts to customers, plus `transferred`.
     #[schema(value_type = String)]
     refunded: Balance,
-    /// Withdrawals, and transfers to other merchants. Payouts are in `refunded`.
+    /// The part of `refunded` that is neither refund nor payout: legs to merchants in customers' transactions,
+    /// such as commission, and a dealer's legs. Not in lists, and absent if a chain cannot tell it in time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    transferred: Option<Balance>,
+    /// Withdrawals, and the other transfers to merchants. Payouts are in `refunded`.
     #[schema(value_type = String)]
     paid_out: Balance,
     /// Deposits, and transfers from other merchants.
@@ -208,7 +214,11 @@ pub async fn get_merchant(
     let profile = profile_of(&caller, id).await.map(|it| named(it, &report.merchant.value));
     let blocked = Blocked::read(&caller.client(), id).await?;
     let settled = shown(&caller, &report.merchant.value, blocked, profile).await?;
-    Ok(Json(Merchant { on_its_way: Some(report.on_its_way()), ..settled }))
+    // The balance must not depend on the chains' histories.
+    let client = caller.client();
+    let read = timeout(CHAIN_ANSWER_TIME_MAX, client.transferred(&report.merchant.value)).await;
+    let transferred = read.ok().and_then(Result::ok).flatten();
+    Ok(Json(Merchant { on_its_way: Some(report.on_its_way()), transferred, ..settled }))
 }
 
 /// List your merchants
@@ -391,6 +401,7 @@ async fn shown(
         on_its_way: None,
         received,
         refunded,
+        transferred: None,
         paid_out,
         paid_in,
         float_target: view.float.target,

@@ -66,7 +66,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let (title, next) = (format!("Statement {chain}-{number}"), skipped.saturating_add(PAGE_ROWS));
     let content = html! {
         h1 { (title) }
-        p.lead { "It has the totals on " (cell::chain(chain)) " of each merchant that changed, since the merchant was opened. “Refunded” is its refunds and payouts together, and the statement counts those among its payments." }
+        p.lead { "It has the totals on " (cell::chain(chain)) " of each merchant that changed, since the merchant was opened. “Refunded” is all that it has paid there: refunds, payouts and legs such as commission, and the statement counts those among its payments." }
         (frame::facts(&[
             ("Made", html! { (cell::date_time(statement.time)) " in block " (cell::block(chain, statement.last_height)) }),
             ("Credited", html! { (cell::whole_ms(time.since_ms(statement.time))) " later, in block " (cell::block(hf_chain, height)) }),

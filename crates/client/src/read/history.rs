@@ -6,7 +6,9 @@
 
 use std::ops::Range;
 
-use tributary_types::{AccountId, BlockHeight, ChainId, Position, TimeMs};
+use futures_util::future::try_join_all;
+use tributary_ledger::{Balance, MerchantView};
+use tributary_types::{AccountId, Amount, BlockHeight, ChainId, Position, TimeMs};
 use tributary_wire::history::{HistoryEnd, HistoryTotals, check_totals};
 use tributary_wire::query::{AnswerValue, HistoryEntry, PAGE_ENTRIES_MAX, Query};
 
@@ -66,6 +68,25 @@ impl Client {
         times: &[TimeMs],
     ) -> Result<Option<AsOf<Vec<HistoryTotals>>>, AskError> {
         self.totals_up_to(chain, merchant, times, LAST_HEIGHT).await
+    }
+
+    /// The part of a merchant's settled `refunded` that is neither refund nor payout: its legs to merchants
+    /// in customers' transactions, and those that it pays as a dealer.
+    ///
+    /// `None` as for [`Client::history_totals`].
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn transferred(&self, merchant: &MerchantView) -> Result<Option<Balance>, AskError> {
+        let ever = [TimeMs::new(u64::MAX)];
+        let mut reads = Vec::new();
+        for it in &merchant.chains {
+            if !it.counters.refunded.is_zero() {
+                reads.push(self.totals_up_to(it.chain, merchant.account, &ever, it.as_of_height));
+            }
+        }
+        let all = try_join_all(reads).await?.into_iter();
+        Ok(all.map(|it| Some(Balance::from(Amount::new(it?.value.first()?.transfers_out)))).sum())
     }
 
     /// As [`Client::history_totals`], without the blocks after `last`.

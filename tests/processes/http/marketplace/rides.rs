@@ -38,6 +38,9 @@ pub fn run(cluster: &Cluster, mut gateways: Vec<Api>, receiver: &Receiver) {
     platform.every_request_replays();
     settle(cluster);
     platform.all_agree(receiver);
+    wait_until("the commission is told apart from the reversed tip", WAIT, || {
+        gateways[0].get("/v1/merchants/driver-1").json["transferred"] == "100"
+    });
     refusals_name_their_cause(&mut platform, cluster);
     cluster.says("books", 0, &["balance"]);
 }
