@@ -147,16 +147,14 @@ impl Ledger {
             (Purpose::Escrow(it), ChainState::User(user)) => {
                 user.hold(core, block, context, it.duration_ms, Some(&it.escrow))
             }
-            (Purpose::Capture(hold), ChainState::User(user)) => {
-                user.capture(core, block, context, (*hold, &[]), fingerprint)
+            (Purpose::Capture(hold), chain) => {
+                chain.capture(core, block, context, (*hold, &[]), fingerprint)
             }
-            (Purpose::SplitCapture(it), ChainState::User(user)) => {
-                user.capture(core, block, context, (it.hold, &it.legs), fingerprint)
+            (Purpose::SplitCapture(it), chain) => {
+                chain.capture(core, block, context, (it.hold, &it.legs), fingerprint)
             }
             (Purpose::Void(hold), ChainState::User(_)) => core.void(block, context, *hold),
-            (Purpose::Split(legs), ChainState::User(user)) => {
-                user.split(core, block, context, legs, fingerprint)
-            }
+            (Purpose::Split(legs), chain) => chain.split(core, block, context, legs, fingerprint),
         }
     }
 

@@ -5,7 +5,7 @@
 //! consensus. Each step lists every plan: a new plan does not compile until it has chosen its checks.
 //!
 //! Money that skips checks gets its permit from [`exemptions`]. [`hf`] has the same two steps for
-//! the HF chain, and [`transaction`] for legs with several payers.
+//! the HF chain, and [`transaction`] for transactions, splits and captures.
 
 mod book;
 mod exemptions;
@@ -14,13 +14,14 @@ mod transaction;
 
 use std::slice::from_ref;
 
+use tributary_chain::terms::TransactionTerms;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, Position, Receipt, TimeMs};
 
 use crate::execute::block::Block;
 use crate::execute::party::PartyRow as _;
 use crate::execute::payment::{PaymentContext, RowHints};
-use crate::features::compliance::{PolicyInput, PolicyWrites, sum_of};
+use crate::features::compliance::{PolicyInput, PolicyWrites};
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::id_window::Fingerprint;
@@ -39,7 +40,6 @@ pub(crate) enum Plan<'a> {
     FromMerchant(&'a PaymentContext<'a>),
     /// A customer reserves money for a merchant until that time.
     Hold(&'a PaymentContext<'a>, TimeMs),
-    Split(&'a PaymentContext<'a>, Legs<'a>),
     /// Names the payee's chain, if that is another one.
     Exchange(&'a PaymentContext<'a>, Legs<'a>, Option<ChainId>),
     /// The oldest refund or payout in the queue of the proxy in that row, and the most that it may take.
@@ -48,7 +48,16 @@ pub(crate) enum Plan<'a> {
     Incoming(&'a Payment, ChainId, Option<AccountId>),
 }
 
-/// Payments that are booked all or none. One of them is the submitted payment.
+/// The request that the legs of a transaction come from. It decides their links, and which of
+/// several faults is reported.
+#[derive(Clone, Copy)]
+pub(crate) enum Form<'a> {
+    General(&'a TransactionTerms),
+    /// One customer pays different merchants: a split, or a capture if there is a hold.
+    Split,
+}
+
+/// The payments of an exchange. One of them is the submitted payment.
 #[derive(Clone, Copy)]
 pub(crate) struct Legs<'a> {
     pub(crate) all: &'a [Payment],
@@ -63,8 +72,6 @@ pub(crate) struct Permit<'a> {
     position: Position,
     /// With several legs: the payer, and the last payee that is on this chain.
     rows: Rows,
-    /// The rows of each leg of a split. Empty for other bookings.
-    leg_rows: Vec<Rows>,
     booking: Booking<'a>,
     policy_writes: Option<Box<PolicyWrites>>,
 }
@@ -75,7 +82,6 @@ enum Booking<'a> {
     Send(ChainId),
     Queue,
     Hold(TimeMs),
-    Split(Legs<'a>),
     Exchange(Legs<'a>, Option<ChainId>),
 }
 
@@ -126,11 +132,10 @@ impl UserChain {
             ToMerchant(it) | Local(it) | Outgoing(it, _) | FromMerchant(it) => {
                 (it.payment, Some(it))
             }
-            Hold(it, _) | Split(it, _) | Exchange(it, ..) => (it.payment, Some(it)),
+            Hold(it, _) | Exchange(it, ..) => (it.payment, Some(it)),
             Queued(payment, ..) | Incoming(payment, ..) => (payment, None),
         };
-        let mut leg_rows = Vec::new();
-        let (payer, payee) = self.find_rows(core, plan, payment, &mut leg_rows)?;
+        let (payer, payee) = self.find_rows(core, plan, payment)?;
         if let (Some(context), Row::Account(payer)) = (context, payer) {
             context.check_owner(core.accounts.row(payer), core)?;
         }
@@ -152,7 +157,6 @@ impl UserChain {
             }
             (ToMerchant(_) | FromMerchant(_), _) => core.take_headroom(TOKEN, payment)?,
             (Local(_), _) => core.take_headroom_and_supply(TOKEN, payment)?,
-            (Split(_, legs), _) => core.take_split_headroom(TOKEN, legs.all)?,
             (Exchange(_, legs, peer), _) => {
                 core.take_exchange_headroom(TOKEN, legs.all, peer.is_some())?
             }
@@ -160,18 +164,12 @@ impl UserChain {
             (Queued(..) | Incoming(..), _) => {}
         }
         let position = context.map_or_else(|| block.late_position(), |it| it.position);
-        Ok(Permit { payment, position, rows, leg_rows, booking, policy_writes })
+        Ok(Permit { payment, position, rows, booking, policy_writes })
     }
 
     /// Checks that the parties exist, have the asset, and are not frozen, closed or blocked.
     #[inline(always)]
-    fn find_rows(
-        &self,
-        core: &Core,
-        plan: Plan<'_>,
-        payment: &Payment,
-        leg_rows: &mut Vec<Rows>,
-    ) -> Result<Rows, Refusal> {
+    fn find_rows(&self, core: &Core, plan: Plan<'_>, payment: &Payment) -> Result<Rows, Refusal> {
         let (accounts, proxies) = (&core.accounts, &self.proxies);
         let control = |peer| core.control(peer, payment.asset).ok_or(OutcomeCode::UnknownAsset);
         let from_proxy = |hints| {
@@ -201,10 +199,6 @@ impl UserChain {
                 let payee = accounts.credit_row(payment.credit, None)?;
                 core.check_parties(payment, None, Some(accounts.row(payee).party()))?;
                 Ok((Row::Control(control), Row::Account(payee)))
-            }
-            Plan::Split(it, legs) => {
-                *leg_rows = self.find_split_rows(core, it, legs.all, false)?;
-                Ok(leg_rows[leg_rows.len() - 1])
             }
             Plan::Exchange(_, legs, peer) => {
                 self.find_exchange_rows(core, legs.all, peer.is_some())
@@ -240,7 +234,6 @@ impl UserChain {
             }
             // The proxy's funds are checked after the policies, so that nothing forbidden waits.
             Plan::FromMerchant(_) | Plan::Queued(..) => self.check_credit(core, payee, amount),
-            Plan::Split(_, legs) => self.check_debit(core, payer, sum_of(legs.all)),
             Plan::Exchange(_, legs, peer) => self.check_exchange_funds(core, legs.all, peer),
         }
     }
@@ -264,7 +257,6 @@ impl UserChain {
             ToMerchant(it) | Local(it) | Outgoing(it, _) | FromMerchant(it) | Hold(it, _) => {
                 self.payment_policies(TOKEN, core, block, it, input(from_ref(it.payment)))
             }
-            Split(it, legs) => self.payment_policies(TOKEN, core, block, it, input(legs.all)),
             Exchange(it, legs, _) => {
                 self.exchange_policies(TOKEN, core, block, it, input(legs.all))
             }
@@ -289,7 +281,6 @@ impl UserChain {
             Plan::ToMerchant(_) | Plan::Local(_) | Plan::Incoming(..) => Ok(Booking::Post),
             Plan::Outgoing(_, peer) => Ok(Booking::Send(peer)),
             Plan::Hold(_, until) => Ok(Booking::Hold(until)),
-            Plan::Split(_, legs) => Ok(Booking::Split(legs)),
             Plan::Exchange(_, legs, peer) => Ok(Booking::Exchange(legs, peer)),
             Plan::Queued(.., Some(budget)) if budget < amount => Err(Refusal::insufficient(budget)),
             Plan::FromMerchant(_) if self.must_queue(core, payer.number(), amount) => {

@@ -25,9 +25,9 @@ use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
-use crate::execute::permit::{Legs, Permit, Plan, Token};
+use crate::execute::permit::{Form, Plan, Token};
 use crate::features::compliance::sum_of;
-use crate::ledger::Ledger;
+use crate::ledger::{ChainState, Ledger};
 use crate::limits::{HOLDS_MAX, HOLDS_OF_CHAIN_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
 use crate::refusal::Refusal;
 use crate::state::Core;
@@ -157,7 +157,10 @@ impl UserChain {
         }
         Ok(receipt)
     }
+}
 
+impl ChainState {
+    #[inline(never)]
     pub(crate) fn capture(
         &mut self,
         core: &mut Core,
@@ -179,9 +182,9 @@ impl UserChain {
         let is_own = context.institution == hold.payer.institution();
         core.check_embargo(context.payment)
             .map_err(|it| if is_own { it } else { it.code.into() })?;
-        let permit =
-            Permit::for_capture(self, core, context, hold, Legs { all: &legs, fingerprint })?;
-        let receipt = self.book(core, block, permit);
+        let holds = [(hold, sum_of(&legs))];
+        let permit = self.permit_transaction(core, block, context, Form::Split, &legs, &holds)?;
+        let receipt = self.book_transaction(core, block, permit, fingerprint);
         Ok(Receipt { detail: Link::CaptureOf(id).to_detail(), ..receipt })
     }
 }

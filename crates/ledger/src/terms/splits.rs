@@ -1,4 +1,4 @@
-//! A split: one payer pays several merchants, all or none.
+//! A split is a transaction in which one customer pays different merchants.
 //!
 //! The payment's record is the first leg. Each further leg becomes a late outcome of the same
 //! block, with an id of its own. So every merchant sees, proves and refunds its part as a payment.
@@ -8,15 +8,15 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, OutcomeCode, Receipt};
 
 use crate::execute::block::Block;
-use crate::execute::party::PartyRow as _;
 use crate::execute::payment::PaymentContext;
-use crate::execute::permit::{Legs, Plan, Row, Rows};
+use crate::execute::permit::Form;
+use crate::ledger::ChainState;
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::state::id_window::Fingerprint;
-use crate::user::UserChain;
 
-impl UserChain {
+impl ChainState {
+    #[inline(never)]
     pub(crate) fn split(
         &mut self,
         core: &mut Core,
@@ -26,29 +26,8 @@ impl UserChain {
         fingerprint: Fingerprint,
     ) -> Result<Receipt, Refusal> {
         let legs = legs_of(core, context.payment, further)?;
-        self.move_money(core, block, Plan::Split(context, Legs { all: &legs, fingerprint }))
-    }
-
-    /// Checks the parties of all legs, and that no merchant's total overflows. With `passes_freeze`,
-    /// the sponsor's freeze of the payer does not count.
-    pub(crate) fn find_split_rows(
-        &self,
-        core: &Core,
-        context: &PaymentContext<'_>,
-        legs: &[Payment],
-        passes_freeze: bool,
-    ) -> Result<Vec<Rows>, Refusal> {
-        let payer = core.accounts.debit_row(context.payment.debit, context.row_hints.debit)?;
-        let party = core.accounts.row(payer).party();
-        let party = if passes_freeze { party.unfrozen() } else { party };
-        let mut rows = Vec::with_capacity(legs.len());
-        for leg in legs {
-            let proxy = self.proxies.credit_row(leg.credit, None)?;
-            core.check_parties(leg, Some(party), Some(self.proxies.row(proxy).party()))?;
-            self.proxies.row(proxy).after_payment(leg.amount)?;
-            rows.push((Row::Account(payer), Row::Proxy(proxy)));
-        }
-        Ok(rows)
+        let permit = self.permit_transaction(core, block, context, Form::Split, &legs, &[])?;
+        Ok(self.book_transaction(core, block, permit, fingerprint))
     }
 }
 

@@ -14,6 +14,7 @@ use super::{Approvers, Hold};
 use crate::execute::block::Block;
 use crate::execute::movement::check_issuer;
 use crate::execute::payment::PaymentContext;
+use crate::execute::permit::Form;
 use crate::ledger::Ledger;
 use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
@@ -36,7 +37,8 @@ impl Ledger {
         let checked = core.check_legs(context, terms, &legs).and_then(|()| {
             let holds = core.check_held_legs(block, context, terms, &legs)?;
             let sums = core.check_reversal(terms, &legs, is_proved, block.time)?;
-            Ok((chain.permit_transaction(core, block, context, terms, &legs, &holds)?, sums))
+            let form = Form::General(terms);
+            Ok((chain.permit_transaction(core, block, context, form, &legs, &holds)?, sums))
         });
         let (permit, sums) = checked.map_err(|refusal| {
             // The client repeats the transaction, and must find none of its legs overtaken.

@@ -4,7 +4,7 @@ use std::mem::replace;
 use std::slice::from_ref;
 
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, ExchangeStep, Link, OutcomeCode, PaymentId, Position, Receipt};
+use tributary_types::{Amount, ChainId, ExchangeStep, OutcomeCode, PaymentId, Position, Receipt};
 
 use super::{Booking, Legs, Permit, Row, Rows, TOKEN};
 use crate::execute::block::Block;
@@ -24,7 +24,7 @@ impl UserChain {
         block: &mut Block,
         permit: Permit<'_>,
     ) -> Receipt {
-        let Permit { payment, position, rows, leg_rows, booking, policy_writes } = permit;
+        let Permit { payment, position, rows, booking, policy_writes } = permit;
         let receipt = match booking {
             Booking::Post => self.post(core, block, rows, payment.amount, position),
             Booking::Send(peer) => {
@@ -37,20 +37,8 @@ impl UserChain {
                 return moved(OutcomeCode::AwaitingFunds, Position::NONE, Position::NONE);
             }
             Booking::Hold(until) => core.add_hold(TOKEN, rows.0.number(), payment, until),
-            Booking::Split(legs) => {
-                let link = Link::LegOf(payment.id).to_detail();
-                self.post_own_first(core, block, payment.id, legs, link, |_, _, leg| {
-                    Some(leg_rows[leg])
-                })
-            }
             Booking::Exchange(legs, peer) => {
-                if let Some(peer) = peer {
-                    self.send_legs(TOKEN, core, peer, legs.all);
-                }
-                let link = ExchangeStep::Accepted.to_detail(payment.id);
-                self.post_own_first(core, block, payment.id, legs, link, |this, core, leg| {
-                    this.rows_of_exchange_leg(core, &legs.all[leg], peer)
-                })
+                self.post_exchange(core, block, payment.id, legs, peer)
             }
         };
         if matches!(booking, Booking::Send(_) | Booking::Exchange(_, Some(_)))
@@ -65,16 +53,19 @@ impl UserChain {
         receipt
     }
 
-    /// Posts the submitted leg, then the others. Every receipt gets `detail`, which links them.
-    fn post_own_first(
+    /// Posts the submitted leg, then the others. `peer` is the payee's chain, if that is another one.
+    fn post_exchange(
         &mut self,
         core: &mut Core,
         block: &mut Block,
         submitted: PaymentId,
         legs: Legs<'_>,
-        detail: Amount,
-        rows_of: impl Fn(&Self, &Core, usize) -> Option<Rows>,
+        peer: Option<ChainId>,
     ) -> Receipt {
+        if let Some(peer) = peer {
+            self.send_legs(TOKEN, core, peer, legs.all);
+        }
+        let detail = ExchangeStep::Accepted.to_detail(submitted);
         let all = legs.all.iter().enumerate().map(|(index, leg)| (index, leg, detail));
         let own = all.clone().find(|it| it.1.id == submitted);
         let all = own.into_iter().chain(all.filter(|it| it.1.id != submitted));
@@ -84,7 +75,7 @@ impl UserChain {
             (submitted, legs.fingerprint),
             all,
             |core, block, index, position| {
-                let rows = rows_of(self, core, index).expect(CHECKED);
+                let rows = self.rows_of_exchange_leg(core, &legs.all[index], peer).expect(CHECKED);
                 self.post(core, block, rows, legs.all[index].amount, position)
             },
         )

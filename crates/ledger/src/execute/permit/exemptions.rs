@@ -5,13 +5,11 @@ use std::slice::from_ref;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, Position};
 
-use super::{Booking, Legs, Permit, Row, Rows, TOKEN, Token};
+use super::{Booking, Permit, Row, Rows, TOKEN, Token};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
-use crate::features::compliance::sum_of;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::state::Core;
-use crate::terms::Hold;
 use crate::user::UserChain;
 
 impl<'a> Permit<'a> {
@@ -31,30 +29,6 @@ impl<'a> Permit<'a> {
         chain.proxies.row(proxy).after_payment(payment.amount)?;
         core.take_headroom(TOKEN, payment)?;
         Ok(Self::to_post(payment, (Row::Account(payer), Row::Proxy(proxy)), context.position))
-    }
-
-    /// Takes the legs out of a hold that covers them. The hold has passed the owner's signature and
-    /// the policies, and has reserved the money and the headroom. The caller checks embargoes.
-    pub(crate) fn for_capture(
-        chain: &UserChain,
-        core: &mut Core,
-        context: &PaymentContext<'a>,
-        hold: Hold,
-        legs: Legs<'a>,
-    ) -> Result<Self, Refusal> {
-        // A freeze would give the payer's institution a veto against the keys of an escrow.
-        let passes_freeze = core.escrow_of(&hold).is_some();
-        let leg_rows = chain.find_split_rows(core, context, legs.all, passes_freeze)?;
-        let (rows, amount) = (leg_rows[leg_rows.len() - 1], sum_of(legs.all));
-        core.accounts.row(rows.0.number()).debits_after(amount)?;
-        if core.is_hold_paused(context.payment) {
-            return Err(core.refuse_paused(context.payment));
-        }
-        core.release_hold(hold, amount);
-        core.compliance.exclude_from_limits(hold.payer, amount);
-        core.take_checked_headroom(TOKEN, legs.all);
-        let permit = Self::to_post(context.payment, rows, context.position);
-        Ok(Self { leg_rows, booking: Booking::Split(legs), ..permit })
     }
 
     /// A fee's funds and headroom were checked together with the payment that caused it.
@@ -143,8 +117,7 @@ impl<'a> Permit<'a> {
 
     #[inline(always)]
     fn to_post(payment: &'a Payment, rows: Rows, position: Position) -> Self {
-        let (leg_rows, booking) = (Vec::new(), Booking::Post);
-        Self { payment, position, rows, leg_rows, booking, policy_writes: None }
+        Self { payment, position, rows, booking: Booking::Post, policy_writes: None }
     }
 }
 

@@ -1,7 +1,14 @@
-//! Checks and books the legs of a transaction, on both kinds of chain.
+//! Checks and books the legs of a transaction, split or capture, all or none.
 //!
 //! ```text
-//! parties → owners → policies → funds and loans → totals → floats → headroom → book
+//! parties → owners → cover → headroom → holds → book
+//! ```
+//!
+//! The order within `cover` depends on the [`Form`], and is part of consensus:
+//!
+//! ```text
+//! general: policies → funds and loans, leg by leg → totals → floats
+//! split:   funds for the sum → policies, as for one payment; totals come with the parties
 //! ```
 //!
 //! On the HF chain, [`Row::Proxy`] stands for a row of the merchants.
@@ -10,22 +17,23 @@ mod funds;
 
 use std::borrow::Cow;
 
-use tributary_chain::terms::{Funding, TransactionTerms};
+use tributary_chain::terms::Funding;
 use tributary_types::payment::Payment;
 use tributary_types::{Amount, Link, OutcomeCode, PaymentId, PaymentKind, Position, Receipt};
 
 use self::funds::Purse;
 use super::book::post_legs;
 use super::hf::HfPermit;
-use super::{Row, Rows, TOKEN};
+use super::{Form, Row, Rows, TOKEN};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
-use crate::features::compliance::TransactionWrites;
+use crate::features::compliance::{PolicyInput, TransactionWrites, sum_of};
 use crate::ledger::ChainState;
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::state::id_window::Fingerprint;
 use crate::terms::Hold;
+use crate::user::UserChain;
 
 /// Proves that all legs have passed their checks.
 #[must_use = "the legs have left their holds and taken their headroom, so they must be booked"]
@@ -69,12 +77,16 @@ impl ChainState {
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
-        terms: &TransactionTerms,
+        form: Form<'_>,
         legs: &[Payment],
         holds: &[(Hold, Amount)],
     ) -> Result<TransactionPermit, Refusal> {
         let Payment { id, kind, .. } = *context.payment;
-        let link = if terms.reversal.is_some() { Link::ReversalIn(id) } else { Link::PartOf(id) };
+        let link = match form {
+            Form::General(terms) if terms.reversal.is_some() => Link::ReversalIn(id),
+            Form::General(_) => Link::PartOf(id),
+            Form::Split => Link::LegOf(id),
+        };
         let mut permit = TransactionPermit {
             id,
             detail: link.to_detail(),
@@ -83,10 +95,7 @@ impl ChainState {
             postings: Vec::with_capacity(legs.len()),
             writes: TransactionWrites::default(),
         };
-        for (leg, requested) in legs.iter().zip(&terms.legs) {
-            let posting = permit.posting(self, core, leg, Some(requested.funding))?;
-            permit.postings.push(posting);
-        }
+        permit.add_legs(self, core, context, form, legs, holds.first().map(|it| &it.0))?;
         permit.check_owners(core, context)?;
         // A hold has passed the policies, and has reserved its headroom.
         let mut unheld = Cow::Borrowed(legs);
@@ -94,24 +103,21 @@ impl ChainState {
             let others = permit.postings.iter().filter(|it| !it.is_held());
             unheld = Cow::Owned(others.map(|it| it.payment).collect::<Vec<_>>());
         }
-        let has_policies = !core.compliance.policies().is_empty();
-        if has_policies {
-            let outcomes = terms.further_legs() + 1;
-            permit.writes =
-                self.transaction_policies(TOKEN, core, block, context, &unheld, outcomes)?;
-        }
-        permit.check_funds(self, core)?;
-        if has_policies && !permit.pays_issuer {
-            // A loan counts as received. Else a loan and a write-off would pass the payee's limits.
-            for borrower in permit.purses.iter().filter(|it| it.borrowed > 0) {
-                let all = permit.postings.iter().map(|it| it.payment);
-                let income: Vec<_> = all.filter(|it| it.credit == borrower.id).collect();
-                self.income_policies(TOKEN, core, block, context, &income, &mut permit.writes)?;
+        match (form, self) {
+            (Form::General(terms), chain) => {
+                permit.cover_each(
+                    chain,
+                    core,
+                    block,
+                    context,
+                    &unheld,
+                    terms.further_legs() + 1,
+                )?;
             }
-        }
-        permit.check_totals(self, core)?;
-        if let Self::User(user) = self {
-            permit.check_floats(user, core)?;
+            (Form::Split, Self::User(user)) => {
+                permit.cover_sum(user, core, block, context, legs)?
+            }
+            (Form::Split, Self::Hf(_)) => return Err(OutcomeCode::WrongChain.into()),
         }
         permit.writes.fees().for_each(|fee| unheld.to_mut().push(*fee));
         core.check_headroom(&unheld)?;
@@ -175,6 +181,93 @@ impl ChainState {
 }
 
 impl TransactionPermit {
+    /// Checks the parties of all legs. In a split, they all draw on `hold` if there is one.
+    fn add_legs(
+        &mut self,
+        chain: &ChainState,
+        core: &Core,
+        context: &PaymentContext<'_>,
+        form: Form<'_>,
+        legs: &[Payment],
+        hold: Option<&Hold>,
+    ) -> Result<(), Refusal> {
+        if let Form::Split = form {
+            let payer = Purse::find(chain, core, legs[0].debit, context.row_hints.debit);
+            self.purses.push(payer.ok_or(OutcomeCode::UnknownDebitAccount)?);
+            // A freeze would give the payer's institution a veto against the keys of an escrow.
+            if hold.is_some_and(|it| core.escrow_of(it).is_some()) {
+                self.purses[0].party = self.purses[0].party.unfrozen();
+            }
+        }
+        for (place, leg) in legs.iter().enumerate() {
+            let funding = match form {
+                Form::General(terms) => terms.legs[place].funding,
+                Form::Split => hold.map_or(Funding::Balance, |it| Funding::Hold(it.id)),
+            };
+            let posting = self.posting(chain, core, leg, Some(funding))?;
+            if let (Form::Split, ChainState::User(user)) = (form, chain) {
+                user.check_credit(core, self.purses[posting.payee].row, leg.amount)?;
+            }
+            self.postings.push(posting);
+        }
+        Ok(())
+    }
+
+    /// `outcomes` counts all legs and possible loans.
+    fn cover_each(
+        &mut self,
+        chain: &mut ChainState,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        unheld: &[Payment],
+        outcomes: usize,
+    ) -> Result<(), Refusal> {
+        let has_policies = !core.compliance.policies().is_empty();
+        if has_policies {
+            self.writes =
+                chain.transaction_policies(TOKEN, core, block, context, unheld, outcomes)?;
+        }
+        self.check_funds(chain, core)?;
+        if has_policies && !self.pays_issuer {
+            // A loan counts as received. Else a loan and a write-off would pass the payee's limits.
+            for borrower in self.purses.iter().filter(|it| it.borrowed > 0) {
+                let all = self.postings.iter().map(|it| it.payment);
+                let income: Vec<_> = all.filter(|it| it.credit == borrower.id).collect();
+                chain.income_policies(TOKEN, core, block, context, &income, &mut self.writes)?;
+            }
+        }
+        self.check_totals(chain, core)?;
+        if let ChainState::User(user) = chain {
+            self.check_floats(user, core)?;
+        }
+        Ok(())
+    }
+
+    /// The only payer receives and borrows nothing, so the checks of one payment cover all legs.
+    fn cover_sum(
+        &mut self,
+        user: &UserChain,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        legs: &[Payment],
+    ) -> Result<(), Refusal> {
+        let (own, payer) = (context.payment, self.purses[0].row.number());
+        if self.postings[0].is_held() {
+            core.accounts.row(payer).debits_after(sum_of(legs))?;
+            return if core.is_hold_paused(own) { Err(core.refuse_paused(own)) } else { Ok(()) };
+        }
+        core.debits_after(payer, sum_of(legs))?;
+        let input = PolicyInput { legs, payer: Some(payer), payee: None };
+        if !core.compliance.policies().is_empty()
+            && let Some(writes) = user.payment_policies(TOKEN, core, block, context, input)?
+        {
+            self.writes = (*writes).into();
+        }
+        Ok(())
+    }
+
     /// Finds and checks both parties of a leg or loan.
     fn posting(
         &mut self,

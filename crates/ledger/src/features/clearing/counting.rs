@@ -110,17 +110,6 @@ impl Core {
         Ok(())
     }
 
-    /// Takes headroom for all legs of a split, or for none.
-    pub(crate) fn take_split_headroom(
-        &mut self,
-        token: Token,
-        legs: &[Payment],
-    ) -> Result<(), Refusal> {
-        self.check_headroom(legs)?;
-        self.take_checked_headroom(token, legs);
-        Ok(())
-    }
-
     /// Takes headroom for all legs of an exchange, or for none. Legs in transit only reserve it.
     pub(crate) fn take_exchange_headroom(
         &mut self,

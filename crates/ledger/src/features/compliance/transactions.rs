@@ -25,6 +25,12 @@ pub(crate) struct TransactionWrites {
     due: Vec<DueFees>,
 }
 
+impl From<PolicyWrites> for TransactionWrites {
+    fn from(PolicyWrites { periods, fees }: PolicyWrites) -> Self {
+        Self { periods, due: fees.into_iter().collect() }
+    }
+}
+
 impl TransactionWrites {
     pub(crate) fn fees(&self) -> impl Iterator<Item = &Payment> {
         self.due.iter().flat_map(|due| &due.fees).map(|(fee, _)| fee)

@@ -42,11 +42,16 @@ enum PurseKind {
 }
 
 impl Purse {
-    /// `None` if the chain has no such account, or only a pointer.
-    fn find(chain: &ChainState, core: &Core, id: AccountId) -> Option<Self> {
+    /// `None` if the chain has no such account, or only a pointer. `hint` is a customer's probable row.
+    pub(super) fn find(
+        chain: &ChainState,
+        core: &Core,
+        id: AccountId,
+        hint: Option<u32>,
+    ) -> Option<Self> {
         let (row, party, kind, money) = match chain {
             _ if !id.is_merchant() => {
-                let row = core.accounts.debit_row(id, None).ok()?;
+                let row = core.accounts.debit_row(id, hint).ok()?;
                 let party = core.accounts.row(row).party();
                 (Row::Account(row), party, PurseKind::Home, core.unheld(row).get())
             }
@@ -91,7 +96,7 @@ impl TransactionPermit {
         id: AccountId,
     ) -> Option<usize> {
         self.purses.iter().position(|it| it.id == id).or_else(|| {
-            self.purses.push(Purse::find(chain, core, id)?);
+            self.purses.push(Purse::find(chain, core, id, None)?);
             Some(self.purses.len() - 1)
         })
     }

@@ -5,7 +5,7 @@ use tributary_chain::batch::OwnerSignature;
 use tributary_chain::clearing::{Backing, ClearingChange};
 use tributary_chain::policy::rule::FeeRate;
 use tributary_chain::signers::JointSignature;
-use tributary_chain::terms::{approval_message, owner_message};
+use tributary_chain::terms::{Leg, approval_message, owner_message};
 use tributary_types::Link;
 
 use super::*;
@@ -66,6 +66,61 @@ fn a_payment_and_its_fee_are_paid_together_or_not_at_all() {
     it.world.act_as(HF, OTHER, Action::SetMerchantStatus(frozen));
     it.world.relay();
     assert_eq!((it.ann_pays(10), it.has(it.ann)), (Committed, 990));
+}
+
+/// Each row also has a fault that release 0.3 finds later.
+#[test]
+fn a_split_with_several_faults_gets_the_refusal_of_release_0_3() {
+    for version in [8, 9] {
+        let mut it = Wallets::with_version_8(&[ONE, TWO, THREE, HF]);
+        if version == 9 {
+            it.world.upgrade_running_chains(9);
+        }
+        let (ann, shop, cafe, none) = (it.ann, it.shop, it.cafe, it.world.merchant("none"));
+        let [eve, frozen] = ["eve", "frozen"]
+            .map(|name| it.world.open_owned(name, ONE, 5, Some(owner_key(1).public())));
+        let (bob, shut) =
+            (it.world.open("bob", ONE, 50), it.world.open_merchant("shut", float(0, 0)));
+        it.world.set_account(ONE, frozen, AccountStatus::Frozen);
+        it.world.set_merchant(shut, AccountStatus::Frozen);
+        let large = Conditions { amount_above: some(100), ..pounds() };
+        let approval = rule(Tested::Payer, large, Consequence::Approval(two_of([1, 2, 3])));
+        it.enact(of_cluster("all"), vec![daily_limit(500), approval, fee(shop, 2)]);
+        let pounds = tributary_testing::asset(GBP, "GBP");
+        let backing = ClearingChange::SetBacking((pounds.clone(), Backing::Agent(OTHER)));
+        for change in [backing, ClearingChange::Enforce(pounds)] {
+            assert_eq!(it.world.act(HF, Action::ChangeClearing(Box::new(change))), Committed);
+            it.world.settle();
+        }
+        for (payer, first, (merchant, minor), fee_max, code) in [
+            (frozen, shop, (ann, 0), 0, AmountZero),
+            (frozen, shop, (ann, u128::MAX), 0, AmountOverflow),
+            (frozen, shop, (ann, 1), 0, KindMismatch),
+            (user(1, 0), none, (none, 1), 0, SameAccount),
+            (user(1, 0), none, (shut, 1), 0, UnknownDebitAccount),
+            (frozen, none, (shut, 1), 0, UnknownCreditAccount),
+            (frozen, shut, (none, 1), 0, DebitAccountFrozen),
+            (eve, shut, (none, 1), 0, CreditAccountFrozen),
+            (eve, shop, (none, 1), 0, UnknownCreditAccount),
+            (eve, shop, (cafe, 991), 0, OwnerSignatureMissing),
+            (ann, shop, (cafe, 991), 0, InsufficientFunds),
+            (ann, shop, (cafe, 990), 0, PolicyRefused),
+            (ann, shop, (cafe, 91), 0, ApprovalMissing),
+            (bob, shop, (cafe, 40), 0, FeeAboveMaximum),
+            (bob, shop, (cafe, 40), 9, InsufficientFunds),
+            (bob, shop, (cafe, 30), 9, NoHeadroom),
+        ] {
+            let purpose = Purpose::Split(vec![Leg { merchant, amount: amount(minor) }]);
+            let terms = at_most(fee_max).map(|rest| Terms { purpose, ..rest });
+            let payment = it.payment(payer, first, 10);
+            let receipt = it.world.send(ONE, &payment, &terms);
+            assert_eq!(receipt.code, code, "version {version}: {terms:?}");
+            if code == InsufficientFunds {
+                assert_eq!(receipt.detail.get(), it.has(payer), "the money before the first leg");
+            }
+        }
+        assert_eq!([ann, bob].map(|payer| it.has(payer)), [1_000, 50]);
+    }
 }
 
 #[test]
