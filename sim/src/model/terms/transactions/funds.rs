@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::AccountStatus;
 use tributary_chain::terms::Funding;
-use tributary_types::OutcomeCode::{AmountOverflow, FloatTooLow, InsufficientFunds};
+use tributary_types::OutcomeCode::{
+    AmountOverflow, DebitAccountClosed, FloatTooLow, InsufficientFunds,
+};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, PaymentId};
 
@@ -83,6 +86,7 @@ impl Chain {
                 if funding != Funding::Credit {
                     return Err(short);
                 }
+                self.check_open_borrower(leg.debit)?;
                 let number = u16::try_from(legs.len() + funds.loans.len()).expect("legs are few");
                 let loan = self
                     .cover_by_loan(funds.purse(leg.debit), id.leg(number), &leg)
@@ -112,6 +116,11 @@ impl Chain {
         let money = self.unblocked(id, self.own_money(id) + received - paid);
         let detail = money.saturating_sub(self.debt(id) + borrowed);
         if amount <= detail { Ok(()) } else { Err(Refused { code: InsufficientFunds, detail }) }
+    }
+
+    fn check_open_borrower(&self, id: AccountId) -> Result<(), Refused> {
+        let is_closed = self.holder(id).is_some_and(|it| it.status == AccountStatus::Closed);
+        if is_closed { Err(DebitAccountClosed.into()) } else { Ok(()) }
     }
 
     /// Lends the payer of `leg` what it has drawn beyond its money.
@@ -150,6 +159,7 @@ impl Chain {
         let exhausted = short.iter().find(|it| self.is_exhausted(it.id, it.need, it.on_credit));
         let detail = exhausted.map_or(0, |it| it.id.get());
         short.iter().for_each(|it| self.claim(it.id, it.need, it.on_credit));
+        exhausted.filter(|it| it.on_credit).map_or(Ok(()), |it| self.check_open_borrower(it.id))?;
         if short.is_empty() { Ok(()) } else { Err(Refused { code: FloatTooLow, detail }) }
     }
 }

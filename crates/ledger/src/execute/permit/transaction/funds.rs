@@ -2,6 +2,7 @@
 //!
 //! Each leg must be covered in its turn, so no history shows a balance below zero.
 
+use tributary_chain::AccountStatus;
 use tributary_chain::terms::Funding;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Reference};
@@ -10,7 +11,7 @@ use super::{Posting, TransactionPermit};
 use crate::execute::party::{Party, PartyRow as _};
 use crate::execute::permit::{Row, fits};
 use crate::ledger::ChainState;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, ensure};
 use crate::state::Core;
 use crate::state::account::credits_after;
 use crate::state::proxy::GRANTS_ONLY;
@@ -76,6 +77,12 @@ impl Purse {
         Amount::new(core.debt_of(self.row.number(), self.id).get() + self.borrowed)
     }
 
+    /// For a payer that lacks money. A closed merchant can spend what it has, but cannot borrow.
+    fn check_borrower(&self, on_credit: bool) -> Result<(), Refusal> {
+        let is_closed = self.party.status == AccountStatus::Closed;
+        ensure(!(on_credit && is_closed), OutcomeCode::DebitAccountClosed)
+    }
+
     /// A proxy's money is checked after the last leg.
     fn check_free(&self, core: &Core, need: u128) -> Result<(), Refusal> {
         if self.kind != PurseKind::Home {
@@ -108,6 +115,7 @@ impl TransactionPermit {
             if !leg.is_held()
                 && let Err(short) = self.purses[leg.payer].check_free(core, need)
             {
+                self.purses[leg.payer].check_borrower(leg.funding == Some(Funding::Credit))?;
                 let loan = self.loan(core, &leg, need).ok_or(short)?;
                 // A debtor may have the money, which only a leg on credit can spend.
                 if !loan.amount.is_zero() {
@@ -201,25 +209,27 @@ impl TransactionPermit {
     ///
     /// # Errors
     /// `float_too_low`, with the first merchant whose last claim was granted too little, if any.
+    /// `debit_account_closed` if that one is closed and asks for credit.
     pub(super) fn check_floats(
         &self,
         user: &mut UserChain,
         core: &mut Core,
     ) -> Result<(), Refusal> {
-        let (mut is_short, mut exhausted) = (false, None);
+        let (mut is_short, mut exhausted) = (false, None::<&Purse>);
         for purse in self.purses.iter().filter(|it| it.from_float > 0) {
             let (number, need) = (purse.row.number(), Amount::new(purse.from_float));
             let (proxy, on_credit) = (user.proxies.row(number), purse.on_credit);
             let lacks_money = proxy.waiting.is_some() || proxy.balance() < need;
             if lacks_money || core.lacks_grant(proxy, need, on_credit) {
                 if exhausted.is_none() && core.is_exhausted(purse.id, need, on_credit) {
-                    exhausted = Some(Amount::new(purse.id.get()));
+                    exhausted = Some(purse);
                 }
                 user.claim(core, (number, need), on_credit);
                 is_short = true;
             }
         }
-        let detail = exhausted.unwrap_or_default();
+        exhausted.map_or(Ok(()), |it| it.check_borrower(it.on_credit))?;
+        let detail = Amount::new(exhausted.map_or(0, |it| it.id.get()));
         if is_short { Err(Refusal { code: OutcomeCode::FloatTooLow, detail }) } else { Ok(()) }
     }
 }

@@ -93,6 +93,20 @@ fn sixteen_requests_stop_at_the_limit_and_the_debtor_withdraws_only_its_surplus(
 }
 
 #[test]
+fn a_closed_merchant_spends_its_own_money_and_learns_why_it_cannot_borrow() {
+    let (mut it, [ann, dan, shop, _]) = platform();
+    it.allow_credit(dan, 100);
+    it.world.fund_merchant(dan, 20);
+    assert_eq!(it.world.set_merchant(dan, Closed), Committed);
+    for (account, payee, rest) in [(dan, shop, 20), (ann, ann, 10)] {
+        for (minor, code) in [(30, DebitAccountClosed), (10, Committed)] {
+            assert_eq!(it.at_rest([dan]), [rest]);
+            assert_eq!(it.transact(account, &[on_credit(dan, payee, minor)]), code);
+        }
+    }
+}
+
+#[test]
 fn a_line_knows_the_times_of_its_last_32_write_offs() {
     let (mut it, _) = platform();
     let (bob, start) = (debtor(&mut it, 50), it.world.now);
