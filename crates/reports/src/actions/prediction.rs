@@ -77,7 +77,7 @@ impl Prediction {
                             refusal_of_orders(&restrictions(client, payer, &legs, checks).await?);
                     }
                     if found.refusal.is_none() {
-                        found.refusal = refusal_of_clearing(client, &legs, purpose).await?;
+                        found.refusal = refusal_of_pause(client, (payer, hold)).await?;
                     }
                 }
             } else if checks.accounts {
@@ -184,17 +184,25 @@ impl Prediction {
         if found.is_some() || is_exchange {
             return Ok(found);
         }
-        let code = refusal_of_clearing(client, &legs, &request.terms().purpose).await?;
+        let code = refusal_of_clearing(client, &legs).await?;
         Ok(code.map(|code| (code, None)))
     }
+}
+
+/// A hold has reserved its headroom, so clearing stops it only by a pause.
+async fn refusal_of_pause(
+    client: &Client,
+    (payer, hold): (AccountId, PaymentId),
+) -> Result<Option<OutcomeCode>, AskError> {
+    let is_paused = Box::pin(client.clearing().is_hold_paused(payer, hold)).await;
+    tolerated(payer, is_paused.map(|it| it.then_some(OutcomeCode::NoHeadroom)))
 }
 
 async fn refusal_of_clearing(
     client: &Client,
     legs: &[Payment],
-    purpose: &Purpose,
 ) -> Result<Option<OutcomeCode>, AskError> {
-    match Box::pin(refusal_of_scheme(&hurried(client), legs, purpose)).await {
+    match Box::pin(refusal_of_scheme(&hurried(client), legs)).await {
         // Released programs know no schemes, and payments go on while the HF chain is down.
         Err(AskError::Refused(_) | AskError::Unreachable { .. }) => Ok(None),
         read => read,
@@ -266,7 +274,7 @@ fn hurried(client: &Client) -> Client {
     client.with_deadline(client.deadline().min(HF_WAIT_MAX))
 }
 
-/// Released programs know no policies, escrows or credit, and merchants pay and are paid while the HF chain is down.
+/// Released programs know no policies, escrows, pauses or credit, and merchants pay and are paid while the HF chain is down.
 fn tolerated<T>(
     account: AccountId,
     read: Result<Option<T>, AskError>,

@@ -101,7 +101,6 @@ pub fn refusal_of_rest(
 pub async fn refusal_of_scheme(
     client: &Client,
     legs: &[Payment],
-    purpose: &Purpose,
 ) -> Result<Option<OutcomeCode>, AskError> {
     let Payment { kind, asset, debit, credit, amount, .. } = legs[0];
     let to_others = legs.iter().filter(|it| !it.debit.has_sponsor_of(it.credit));
@@ -125,8 +124,6 @@ pub async fn refusal_of_scheme(
         {
             true
         }
-        // The hold has reserved a capture's headroom.
-        _ if purpose.named_hold().is_some() => false,
         (Backing::Agent(_), _) if !owed.is_zero() && client.access().covers(debit) => {
             owed > headroom_of(client, asset, debit.institution()).await?.level.headroom
         }

@@ -99,7 +99,9 @@ impl Query {
             Self::Merchant(account) => (OfAccount(*account), Asked),
             Self::Key(scope) => (OfKeys(slice::from_ref(scope)), HomeOfKey(scope)),
             Self::Keys(scopes) => (OfKeys(scopes.as_slice()), HomeOfKeys(scopes.as_slice())),
-            Self::Hold(payer, _) | Self::Refunded(payer, _) => (Concerned, HomeOf(*payer)),
+            Self::Hold(payer, _)
+            | Self::Refunded(payer, _)
+            | Self::Clearing(ClearingQuery::IsHoldPaused(payer, _)) => (Concerned, HomeOf(*payer)),
             Self::Payment(_)
             | Self::Outcome(_)
             | Self::Clearing(ClearingQuery::Positions(_))

@@ -10,8 +10,9 @@ use tributary_wire::query::{AnswerValue, Query};
 
 use super::Clearing;
 use crate::{
-    AsOf, AskError, AssetId, ChainId, ChainPosition, ChainPositions, ClearingEntry, ClearingProof,
-    InstitutionId, JournalPage, MemberHeadroom, Scheme, ShortId, WindowReport, WireKey,
+    AccountId, AsOf, AskError, AssetId, ChainId, ChainPosition, ChainPositions, ClearingEntry,
+    ClearingProof, InstitutionId, JournalPage, MemberHeadroom, PaymentId, Scheme, ShortId,
+    WindowReport, WireKey,
 };
 
 const OTHER_ANSWER: AskError = AskError::OtherAnswer { asked: "clearing" };
@@ -82,6 +83,21 @@ impl Clearing<'_> {
             AsOf { chain, height, time, value: ClearingAnswer::Positions(value) } => {
                 Ok(AsOf { chain, height, time, value })
             }
+            _ => Err(OTHER_ANSWER),
+        }
+    }
+
+    /// Whether this hold cannot be captured now, because a restore has paused its payer's member.
+    ///
+    /// # Errors
+    /// [`AskError`] if the payer's chain does not answer. Programs up to release 0.3 refuse the request.
+    pub async fn is_hold_paused(self, payer: AccountId, hold: PaymentId) -> Result<bool, AskError> {
+        let answer = self.client.following(|client| async move {
+            let query = ClearingQuery::IsHoldPaused(payer, hold);
+            client.clearing().ask(client.chain_of(payer), query).await
+        });
+        match answer.await?.value {
+            ClearingAnswer::IsHoldPaused(found) => Ok(found),
             _ => Err(OTHER_ANSWER),
         }
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::clearing::WireKey;
-use tributary_types::{AccountId, Amount, AssetId, BlockHeight, ChainId, InstitutionId};
+use tributary_types::{AccountId, Amount, AssetId, BlockHeight, ChainId, InstitutionId, PaymentId};
 
 use super::house::{ClearingAccount, ClearingHouse};
 use super::journal::EntryKey;
@@ -27,7 +27,7 @@ pub enum Viewer {
     Public,
 }
 
-/// Every chain answers `Positions`, and only the HF chain the others.
+/// Every chain answers `Positions`, the payer's chain `IsHoldPaused`, and only the HF chain the others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClearingQuery {
     Positions(AssetId),
@@ -51,6 +51,8 @@ pub enum ClearingQuery {
         limit: u32,
     },
     Wire(AssetId, WireKey),
+    /// By payer and id. Both members of the hold see it. Release 0.3 refuses the request.
+    IsHoldPaused(AccountId, PaymentId),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +63,7 @@ pub enum ClearingAnswer {
     Windows(Vec<WindowReport>),
     Journal(JournalPage),
     Wire(Option<ClearingEntry>),
+    IsHoldPaused(bool),
 }
 
 /// One asset on one chain.
@@ -183,6 +186,14 @@ impl Ledger {
                     limit.min(LISTED_MAX) as usize,
                     is_wanted,
                 ))
+            }
+            ClearingQuery::IsHoldPaused(payer, id) => {
+                ClearingAnswer::IsHoldPaused(self.hold(payer, id).is_some_and(|hold| {
+                    let members = [payer.institution(), hold.merchant.institution()];
+                    members[0] != members[1]
+                        && members.iter().any(|it| self.shows(viewer, hold.asset, Some(*it)))
+                        && self.is_payer_paused(hold.asset, members[0])
+                }))
             }
             ClearingQuery::Wire(asset, ref key) => {
                 let entry = house?.journal.get(&EntryKey::Wire(asset, key.clone()));

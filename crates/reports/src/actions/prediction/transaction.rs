@@ -6,7 +6,10 @@ use futures_util::future::try_join_all;
 use tributary_client::{AskError, Client, Funding, OutcomeCode, Payment, PaymentKind, Request};
 use tributary_ledger::{reversal_account, reversible};
 
-use super::{Checks, Prediction, refusal_of_clearing, refusal_of_orders, restrictions, ruling};
+use super::{
+    Checks, Prediction, refusal_of_clearing, refusal_of_orders, refusal_of_pause, restrictions,
+    ruling,
+};
 use crate::actions::refusals::{refusal_of_accounts, refusal_of_rest};
 
 /// The parties of so many legs are read at a time.
@@ -43,6 +46,9 @@ impl Prediction {
         for hold in holds {
             let legs: Vec<_> = held.iter().filter(|it| it.0 == hold).map(|it| it.1).collect();
             Box::pin(found.check_hold(client, request, hold, &legs, checks)).await?;
+            if checks.accounts && found.refusal.is_none() {
+                found.refusal = refusal_of_pause(client, hold).await?;
+            }
         }
         if !checks.accounts {
             return Ok(found);
@@ -56,7 +62,7 @@ impl Prediction {
             (found.refusal, found.rule) = (Some(code), rule);
         }
         if found.refusal.is_none() && !unheld.is_empty() {
-            found.refusal = refusal_of_clearing(client, &unheld, &request.terms().purpose).await?;
+            found.refusal = refusal_of_clearing(client, &unheld).await?;
         }
         Ok(found)
     }

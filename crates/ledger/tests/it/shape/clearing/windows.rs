@@ -278,7 +278,13 @@ fn a_hold_from_the_backup_is_captured_only_once_its_member_has_the_cover() {
         let try_capture = |it: &mut Banks| {
             it.world.settle();
             it.world.settle();
-            it.world.send_as(OTHER, ONE, &capture, &terms(Purpose::Capture(kept.id))).code
+            let query = ClearingQuery::IsHoldPaused(it.ann, kept.id);
+            let seen = [Viewer::Institution(OTHER), Viewer::Public]
+                .map(|viewer| it.world.ledger(ONE).read_clearing(viewer, &query).unwrap());
+            let code =
+                it.world.send_as(OTHER, ONE, &capture, &terms(Purpose::Capture(kept.id))).code;
+            assert_eq!(seen, [code == NoHeadroom, false].map(ClearingAnswer::IsHoldPaused));
+            code
         };
         assert_eq!(try_capture(&mut it), NoHeadroom);
         let removal = Wire { is_lost: true, ..wire("a", BANK, RemoveCover(amount(700))) };
