@@ -1,6 +1,7 @@
 //! Old blocks leave the nodes for a real S3 server, while nodes, disks and the server fail.
 
 use std::fs;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -17,6 +18,7 @@ use tributary_storage::{Database, DatabaseLimits};
 use tributary_testnet::S3Server;
 use tributary_types::{BlockHeight, ChainId};
 
+use crate::background::Background;
 use crate::backup::Vault;
 use crate::cluster::{Cluster, eventually, metrics, s3_server, scratch, shown, text, wait_until};
 use crate::data::sample_rows;
@@ -219,6 +221,15 @@ fn check_restore(cluster: &Cluster) {
     cluster.start(&[]);
 }
 
+/// It cannot get ready without the lost blocks, and `cluster up` would wait a minute for that.
+fn add_observer(cluster: &Cluster) {
+    let _up = Background::start(cluster.command(&["cluster", "up", "--warehouse"]));
+    wait_until("the observer listens", WAIT, || {
+        let topology = Topology::load(&cluster.path().join("topology.toml")).expect("a topology");
+        topology.observers.iter().any(|it| TcpStream::connect(it.http).is_ok())
+    });
+}
+
 #[test]
 fn under_bft_nodes_and_observer_are_restored_above_a_lost_pack_that_the_backup_makes_again() {
     let folder = scratch();
@@ -241,7 +252,8 @@ fn under_bft_nodes_and_observer_are_restored_above_a_lost_pack_that_the_backup_m
     let lowest = names.filter(|name| name.ends_with(".pack")).min().expect("a pack");
     objects.delete(&lowest).expect("deleted");
     vault.restore_over(&cluster, &id);
-    cluster.start(&["--warehouse"]);
+    cluster.start(&[]);
+    add_observer(&cluster);
     cluster.stop();
     let observer = config(&cluster, "observer");
     append(&observer, &section(shown(&store), &key));
