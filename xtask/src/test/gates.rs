@@ -78,14 +78,22 @@ impl Gate {
 /// The documentation of a module may link to private items, because people also read it in the
 /// source.
 const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
+const CLIPPY_FLAG: &str = "-Dwarnings";
 
 fn lint() -> Result<()> {
-    let lints = ["--all-targets", "--keep-going", "--", "-D", "warnings"];
+    let lints = ["--all-targets", "--keep-going", "--", CLIPPY_FLAG];
     command::run(rust::check("clippy")?.args(lints))
 }
 
 fn document() -> Result<()> {
-    command::run(rust::check("doc")?.arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
+    let mut cargo = rust::check("doc")?;
+    // With the variables that `cargo clippy` sets, cargo reuses the crates that the lints have checked.
+    let clippy = command::cargo_path().with_file_name("clippy-driver");
+    if clippy.is_file() {
+        cargo.env("RUSTC_WORKSPACE_WRAPPER", clippy);
+        cargo.env("CLIPPY_ARGS", format!("{CLIPPY_FLAG}__CLIPPY_HACKERY__"));
+    }
+    command::run(cargo.arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
 }
 
 fn test_examples(run: &mut Run) -> Result<()> {
