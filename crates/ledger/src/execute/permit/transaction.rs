@@ -40,7 +40,7 @@ use crate::user::UserChain;
 pub(crate) struct TransactionPermit {
     id: PaymentId,
     /// Links each requested leg to the transaction.
-    detail: Amount,
+    link: Link,
     /// Whether its only leg gives a top-up back.
     pays_issuer: bool,
     /// One for each account.
@@ -89,7 +89,7 @@ impl ChainState {
         };
         let mut permit = TransactionPermit {
             id,
-            detail: link.to_detail(),
+            link,
             pays_issuer: kind == PaymentKind::Redeem,
             purses: Vec::with_capacity(legs.len() + 1),
             postings: Vec::with_capacity(legs.len()),
@@ -105,14 +105,8 @@ impl ChainState {
         }
         match (form, self) {
             (Form::General(terms), chain) => {
-                permit.cover_each(
-                    chain,
-                    core,
-                    block,
-                    context,
-                    &unheld,
-                    terms.further_legs() + 1,
-                )?;
+                let outcomes = terms.further_legs() + 1;
+                permit.cover_each(chain, core, block, context, &unheld, outcomes)?;
             }
             (Form::Split, Self::User(user)) => {
                 permit.cover_sum(user, core, block, context, legs)?
@@ -138,9 +132,13 @@ impl ChainState {
         permit: TransactionPermit,
         content: Fingerprint,
     ) -> Receipt {
-        let TransactionPermit { id, detail, pays_issuer, purses, postings, writes } = permit;
+        let TransactionPermit { id, link, pays_issuer, purses, postings, writes } = permit;
+        // The legs of a capture keep their released link.
+        let held =
+            if let Link::LegOf(_) = link { link.to_detail() } else { Link::held_leg_detail(id) };
         let legs = postings.iter().enumerate().map(|(index, it)| match it.funding {
-            Some(_) => (index, &it.payment, detail),
+            Some(Funding::Hold(_)) => (index, &it.payment, held),
+            Some(_) => (index, &it.payment, link.to_detail()),
             None => (index, &it.payment, Link::Loan(id).to_detail()),
         });
         let receipt = post_legs(core, block, (id, content), legs, |core, block, index, at| {
