@@ -2,9 +2,7 @@
 //!
 //! Damage to a page shows only when it is read, and the validator that leaves may have the last good copy.
 
-use std::collections::BTreeSet;
-
-use tributary_ledger::sealed::{LogId, SealedInfo};
+use tributary_ledger::sealed::{LogId, SealedId, SealedInfo};
 
 use crate::effect::Effect;
 use crate::replica::Replica;
@@ -39,9 +37,8 @@ impl Replica {
         }
         match &mut self.sealed.check {
             None => {
-                let resident: BTreeSet<_> = ledger.resident_sealed().map(|it| it.0.id).collect();
-                let pages = LogId::ALL.into_iter().flat_map(|log| ledger.sealed_pages(log));
-                let rest = pages.filter(|it| !resident.contains(&it.id)).collect();
+                let released = |log| ledger.released_sealed(SealedId { log, number: 0 });
+                let rest = LogId::ALL.into_iter().flat_map(released).collect();
                 self.sealed.check = Some(SealedCheck { rest, ..SealedCheck::default() });
             }
             Some(check) if check.pages.is_empty() => return false,
