@@ -3,7 +3,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use tributary_replica::store::StorageFault;
 use tributary_service::{data_dir, wall_clock};
@@ -48,9 +48,10 @@ pub(super) fn lock(node: &NodeConfig) -> Result<Vec<File>, BackupError> {
     Ok(locks)
 }
 
-/// Returns the new folders. A repetition goes on in the folder of an interrupted call.
-pub(super) fn move_all(node: &NodeConfig) -> Result<Vec<PathBuf>, BackupError> {
-    let (root, folder) = (&node.data_dir, format!("{PREFIX}{}", wall_clock().get()));
+/// Returns the new folder. A repetition goes on in the folder of an interrupted call. The files of
+/// `[old_blocks]` stay, because the old data link to them.
+pub(super) fn move_all(root: &Path) -> Result<Option<PathBuf>, BackupError> {
+    let folder = format!("{PREFIX}{}", wall_clock().get());
     let (partial, mut names) = (root.join(format!("{PREFIX}partial")), Vec::new());
     for entry in fs::read_dir(root).map_err(at(root))? {
         let name = entry.map_err(at(root))?.file_name();
@@ -65,14 +66,28 @@ pub(super) fn move_all(node: &NodeConfig) -> Result<Vec<PathBuf>, BackupError> {
         tributary_files::create_directory(&partial).map_err(at(&partial))?;
         tributary_files::rename(&from, &partial.join(name)).map_err(at(&from))?;
     }
-    let mut moves = vec![(partial, root.join(&folder))];
-    // The restored node would overwrite these files.
-    moves.extend(node.old_blocks.iter().map(|it| {
-        (it.directory.join(&node.name), it.directory.join(format!("{}-{folder}", node.name)))
-    }));
-    moves.retain(|(from, _)| from.exists());
-    for (from, to) in &moves {
-        tributary_files::rename(from, to).map_err(at(from))?;
+    if !partial.exists() {
+        return Ok(None);
     }
-    Ok(moves.into_iter().map(|(_, to)| to).collect())
+    let aside = root.join(folder);
+    tributary_files::rename(&partial, &aside).map_err(at(&partial))?;
+    Ok(Some(aside))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_to_old_blocks_outlast_a_rebuild_and_a_restore() {
+        let folder = tempfile::tempdir().unwrap();
+        let [data, cheap] = ["data", "cheap"].map(|it| folder.path().join(it));
+        fs::create_dir_all(data.join("database")).unwrap();
+        fs::write(&cheap, "blocks").unwrap();
+        std::os::unix::fs::symlink(cheap, data.join("database/link")).unwrap();
+        data_dir::rebuild::request(&data, tributary_types::TimeMs::new(7)).unwrap();
+        data_dir::rebuild::set_aside(&data).unwrap();
+        let aside = move_all(&data).unwrap().unwrap();
+        assert_eq!(fs::read(aside.join("database/aside-7/link")).unwrap(), b"blocks");
+    }
 }

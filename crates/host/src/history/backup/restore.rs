@@ -117,7 +117,7 @@ pub fn restore_over(
     let mut moved = Vec::new();
     for node in nodes {
         if old == OldData::SetAside {
-            moved.extend(aside::move_all(node)?);
+            moved.extend(aside::move_all(&node.data_dir)?);
         }
         finish_node(&node.data_dir, &report.manifest)?;
     }
