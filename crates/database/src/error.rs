@@ -23,9 +23,28 @@ pub enum Error {
 
 impl From<sqlx::Error> for Error {
     fn from(error: sqlx::Error) -> Self {
+        if let Some(damage) = file_damage(&error) {
+            return damage;
+        }
         let of_server = error.as_database_error().map(|it| it.message().to_owned());
         Self::Failed(of_server.unwrap_or_else(|| error.to_string()))
     }
+}
+
+/// Names the cure if SQLite finds its file damaged.
+pub(crate) fn file_damage(error: &sqlx::Error) -> Option<Error> {
+    const SQLITE_CORRUPT: u32 = 11;
+    const SQLITE_NOTADB: u32 = 26;
+    let error = error.as_database_error()?;
+    error.try_downcast_ref::<sqlx::sqlite::SqliteError>()?;
+    let primary_code = error.code()?.parse::<u32>().ok()? & 0xff;
+    matches!(primary_code, SQLITE_CORRUPT | SQLITE_NOTADB).then(|| {
+        Error::Failed(format!(
+            "its file is damaged ({}). Keep a copy of its folder, and follow \
+             docs/operate/disaster-recovery.md#restore-the-database",
+            error.message()
+        ))
+    })
 }
 
 /// For an error of a file.

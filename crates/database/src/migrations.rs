@@ -7,7 +7,7 @@
 use sqlx::migrate::{Migrate as _, MigrateError, Migration, MigrationType, Migrator};
 use sqlx::{AnyConnection, AssertSqlSafe, Executor as _, SqlSafeStr as _};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, file_damage};
 
 pub(crate) const MIGRATIONS: [(&str, &str); 13] = [
     ("base", include_str!("../migrations/1-base.sql")),
@@ -67,7 +67,13 @@ fn failure(error: &MigrateError) -> Error {
                       If it lasts, find that session in pg_locks, and end it";
         return Error::Failed(reason.to_owned());
     }
-    Error::Failed(error.to_string())
+    let damage = match error {
+        MigrateError::Execute(cause) | MigrateError::ExecuteMigration(cause, _) => {
+            file_damage(cause)
+        }
+        _ => None,
+    };
+    damage.unwrap_or_else(|| Error::Failed(error.to_string()))
 }
 
 /// Comments and layout are left out, so that they are no part of the checksum.

@@ -147,3 +147,15 @@ fn no_password_is_shown() {
         assert!(shown.contains(said) && !shown.contains("secret"), "{shown}");
     }
 }
+
+#[tokio::test]
+async fn a_damaged_file_is_kept_and_its_cure_is_named() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("database/tributary.sqlite");
+    fs::create_dir(directory.path().join("database")).unwrap();
+    fs::write(&file, [0xff; 4_096]).unwrap();
+    let database = Database::at(Location::of_directory(directory.path()).unwrap());
+    let error = database.now().await.unwrap_err().to_string();
+    assert!(error.contains("#restore-the-database"), "{error}");
+    assert_eq!(fs::read(file).unwrap(), [0xff; 4_096]);
+}
