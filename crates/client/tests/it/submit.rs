@@ -125,6 +125,34 @@ async fn silent_routers_are_left_before_their_connections_end() {
 }
 
 #[tokio::test]
+async fn what_a_silent_router_has_taken_may_have_executed_although_the_next_refuses() {
+    let (setup, network) = (Setup::new(), Network::new(3, 1).unwrap());
+    let (taker, mut taken) = tokio::sync::watch::channel(None);
+    let [(first, _), (second, _)] = [1, 2].map(|host| {
+        let taker = taker.clone();
+        let refusal = RouterError::Refused("no".to_owned());
+        setup.router(move |_| {
+            taker.send_replace(Some(host)).map(|_| RouterReply::Error(refusal.clone()))
+        })
+    });
+    let mut config = setup.config(&[&first, &second]);
+    for (host, address) in (1..).zip(&mut config.routers) {
+        *address = network.proxy(0, host, *address).unwrap();
+    }
+    let client = Client::connect(config).await.unwrap().with_deadline(IDLE_WAIT / 2);
+    let cut = async {
+        taken.changed().await.unwrap();
+        network.cut(0, taken.borrow().unwrap());
+    };
+    let drafts = [draft(0)];
+    let (results, ()) = tokio::join!(client.submit(&drafts), cut);
+    let Err(ItemError::Unanswered { may_have_executed: true, last, .. }) = &results[0] else {
+        panic!("{results:?}")
+    };
+    assert_eq!(last, "refused: no");
+}
+
+#[tokio::test]
 async fn a_slow_router_is_not_taken_for_a_silent_one() {
     let setup = Setup::new();
     let [(first, one), (second, other)] = [(); 2].map(|()| setup.router(|_| None));
