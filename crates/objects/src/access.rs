@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
 
-use crate::bucket::{Credentials, variable};
+use crate::bucket::Credentials;
 use crate::location::BucketLocation;
 
 /// Each role with the variables that it needs. Without one of them, `object_store` would go on to
@@ -20,7 +20,10 @@ const ROLES: [(&str, &[&str]); 4] = [
 ];
 
 /// A builder with exactly one source of credentials. Nothing is contacted.
-pub(crate) fn builder(location: &BucketLocation) -> Result<AmazonS3Builder, String> {
+pub(crate) fn builder(
+    location: &BucketLocation,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<AmazonS3Builder, String> {
     let mut builder = AmazonS3Builder::new();
     match (location.role.as_deref() == Some("ec2"), &location.metadata) {
         (true, Some(url)) => builder = builder.with_metadata_endpoint(url.trim_end_matches('/')),

@@ -101,7 +101,7 @@ impl Bucket {
             max_retries: RETRIES_MAX,
             retry_timeout: RETRY_WAIT,
         };
-        let mut builder = access::builder(location)?
+        let mut builder = access::builder(location, variable)?
             .with_bucket_name(&location.bucket)
             .with_region(location.chosen_region())
             .with_disable_bulk_delete(true)
@@ -261,6 +261,6 @@ pub(crate) fn is_busy(reason: &str) -> bool {
     matches!(status, Some("408" | "429" | "500" | "502" | "503" | "504"))
 }
 
-pub(crate) fn variable(name: &str) -> Option<String> {
+fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
