@@ -15,6 +15,7 @@ use serde::Serialize;
 use thiserror::Error;
 use tributary_reports::PaymentWords;
 pub(crate) use tributary_reports::{Cell, cells};
+pub use tributary_service::args::quoted;
 
 #[derive(Debug, Error)]
 #[error("stdout is closed")]
@@ -202,10 +203,4 @@ fn table(rows: &Rows) -> Table {
         }
     }
     table
-}
-
-/// A path or name as one word of a shell command.
-pub fn quoted(word: impl AsRef<std::ffi::OsStr>) -> String {
-    let word = word.as_ref().to_string_lossy();
-    shlex::try_quote(&word).map_or_else(|_| format!("{word:?}"), Into::into)
 }

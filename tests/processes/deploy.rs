@@ -87,6 +87,7 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     charlie.says("tributary deploy join bundle.json", 0, "");
     charlie.says("tributary deploy check", 1, "is its disk mounted?");
     let create = "tributary run shard-node --config /etc/tributary/shard-node.toml --create-data";
+    charlie.says("tributary deploy check", 1, "/shard-node.toml --create-data replacement`");
     charlie.says(&format!("{create} new"), 1, "is not new, alpha-shard has seen it run");
     charlie.says(&format!("{create} replacement"), 0, "");
     charlie.says("tributary deploy check", 3, "alpha-shard ok");
@@ -261,7 +262,7 @@ fn a_wrong_bundle_clock_or_disk_is_named_and_changes_nothing() {
     let disk = alpha.data().join("hf-aggregator");
     fs::create_dir_all(disk.join("database")).expect("created");
     alpha.says(&format!("{join} bundle.json"), 1, "has the data of an earlier node");
-    fs::write(disk.join("cluster"), "0123").expect("written");
+    fs::write(disk.join("cluster"), "0123".repeat(16)).expect("written");
     alpha.says(&format!("{join} bundle.json"), 1, "has the data of cluster 0123");
     alpha.says("tributary deploy check", 1, "has no process");
     fs::remove_dir_all(disk).expect("removed");

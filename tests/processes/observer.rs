@@ -191,8 +191,28 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     });
     check_salvage(&cluster, &vault);
     drop(observer);
+    damage_and_cure(&cluster);
     cluster.start(&[]);
     wait_for_same(&cluster, "accounts show c1");
+}
+
+/// Types the command that the observer names, and leaves damage that it must overcome by itself.
+fn damage_and_cure(cluster: &Cluster) {
+    let (config, data) =
+        (cluster.path().join("observer/config.toml"), cluster.path().join("observer/data"));
+    let damage = |name: &str| {
+        std::fs::create_dir_all(data.join("blocks/first")).expect("created");
+        std::fs::write(data.join(name), [0xff; 9]).expect("written");
+    };
+    for name in ["blocks/first/rocksdb/CURRENT", "blocks/first/format"] {
+        damage(name);
+        let output = cluster.run_raw(&["run", "observer", "--config", shown(&config)]);
+        let said = text(&output.stderr);
+        let line = said.split('`').find(|it| it.starts_with("mv ")).expect(&said);
+        let typed = std::process::Command::new("sh").args(["-c", line]).status();
+        assert!(typed.expect("a shell").success() && !data.join("blocks").exists());
+    }
+    ["cluster", "epochs.json", "blocks/caught-up.json"].into_iter().for_each(damage);
 }
 
 #[test]

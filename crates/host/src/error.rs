@@ -57,13 +57,18 @@ impl StartError {
     #[must_use]
     pub fn is_damage(&self) -> bool {
         match self {
-            Self::Storage(fault) | Self::Packs(PacksError::Storage(fault)) => match fault {
-                StorageFault::OtherFormat { found, .. } => found.parse::<u32>().is_err(),
-                fault => matches!(fault, StorageFault::Corrupt { .. }),
-            },
+            Self::Storage(fault) | Self::Packs(PacksError::Storage(fault)) => is_damage(fault),
             Self::Replica { error, .. } => matches!(error, tributary_replica::StartError::Log(_)),
             error => matches!(error, Self::DataDir(DataDirError::Damaged(_))),
         }
+    }
+}
+
+/// A format that is no number is not that of another release.
+pub(crate) fn is_damage(fault: &StorageFault) -> bool {
+    match fault {
+        StorageFault::OtherFormat { found, .. } => found.parse::<u32>().is_err(),
+        fault => matches!(fault, StorageFault::Corrupt { .. }),
     }
 }
 

@@ -37,7 +37,7 @@ mod state;
 mod window;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
@@ -45,6 +45,7 @@ use thiserror::Error;
 use tokio::runtime::Handle;
 use tributary_ledger::Genesis;
 use tributary_replica::store::StorageFault;
+use tributary_service::args::quoted_path;
 use tributary_service::data_dir::{self, DataDirError};
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, Topology};
@@ -61,6 +62,7 @@ use self::history::History;
 use self::nodes::Nodes;
 use self::restores::Restores;
 use self::server::Server;
+use crate::error::is_damage;
 use crate::history::archive::search::IdWindow;
 use crate::history::packs::{PackSettings, PacksError};
 use crate::node::config::Limits;
@@ -102,17 +104,10 @@ pub enum ObserverError {
     #[error(transparent)]
     Packs(#[from] PacksError),
     #[error("data: {0}")]
-    Storage(StorageFault),
-    #[error(
-        "data: {0}. If a restart does not help, run `mv blocks blocks.damaged` in the data directory, \
-         and the observer executes all blocks again"
-    )]
+    Storage(#[from] StorageFault),
+    #[error("data: {0}")]
     Damaged(String),
-    #[error(
-        "the saved state of chain {chain} cannot be used ({reason}): run `mv blocks blocks.damaged` in \
-         the data directory, and the observer executes all blocks again. `tributary backup \
-         restore-observer` is quicker"
-    )]
+    #[error("the saved state of chain {chain} cannot be used ({reason})")]
     State { chain: ChainId, reason: String },
     #[error("the system: {0}")]
     System(#[from] std::io::Error),
@@ -120,13 +115,24 @@ pub enum ObserverError {
     Threads(#[from] rayon::ThreadPoolBuildError),
 }
 
-impl From<StorageFault> for ObserverError {
-    fn from(fault: StorageFault) -> Self {
-        match fault {
-            StorageFault::Corrupt { .. } => Self::Damaged(fault.to_string()),
-            fault => Self::Storage(fault),
+impl ObserverError {
+    /// The message, with the cure if the database is damaged.
+    fn with_cure(&self, data_dir: &Path) -> String {
+        match self {
+            Self::Storage(fault) | Self::Packs(PacksError::Storage(fault)) if is_damage(fault) => {}
+            Self::Damaged(_) | Self::State { .. } => {}
+            _ => return self.to_string(),
         }
+        let command = set_aside_command(data_dir);
+        format!("{self}. Run `{command}`, and the observer executes all blocks again")
     }
+}
+
+/// The shell line that takes a damaged database out of an observer's way. Earlier ones are kept too.
+#[must_use]
+pub fn set_aside_command(data_dir: &Path) -> String {
+    let blocks = format!("{}/{}", quoted_path(data_dir), history::FOLDER);
+    format!("mv -T --backup=numbered {blocks} {blocks}.damaged")
 }
 
 /// A running observer.
@@ -154,6 +160,17 @@ struct Shared {
     runtime: Handle,
     supervisor: Supervisor,
     stop: Stop,
+}
+
+impl Shared {
+    fn thread(
+        &self,
+        name: &str,
+        body: impl FnOnce() -> Result<(), ObserverError> + Send + 'static,
+    ) -> std::io::Result<JoinHandle<()>> {
+        let data_dir = self.data_dir.clone();
+        self.supervisor.thread(name, move || body().map_err(|error| error.with_cure(&data_dir)))
+    }
 }
 
 impl Running {
@@ -197,7 +214,7 @@ impl Running {
         let listener =
             Listener::bind(setup.listen, &credentials, setup.shortcuts, Arc::new(server))?;
         let own = Arc::clone(&shared);
-        let histories = supervisor.thread("histories", move || history::run(&own))?;
+        let histories = shared.thread("histories", move || history::run(&own))?;
         let (own, file) = (Arc::clone(&shared), TopologyFile::new(setup.topology_file));
         supervisor.task("topology", async move {
             Err::<(), _>(own.nodes.follow(file, &own.genesis).await)
@@ -231,15 +248,15 @@ impl Running {
     }
 }
 
-fn at<E: ToString>(path: &std::path::Path) -> impl Fn(E) -> ObserverError {
+fn at<E: ToString>(path: &Path) -> impl Fn(E) -> ObserverError {
     |error| ObserverError::File { path: path.to_owned(), reason: error.to_string() }
 }
 
 /// `None` if there is no such file.
-fn read_if_present(path: &std::path::Path) -> Result<Option<String>, ObserverError> {
-    match std::fs::read_to_string(path) {
+fn read_if_present(path: &Path) -> Result<Option<String>, ObserverError> {
+    match std::fs::read(path) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        read => read.map(Some).map_err(at(path)),
+        read => read.map(|it| Some(String::from_utf8_lossy(&it).into_owned())).map_err(at(path)),
     }
 }
 

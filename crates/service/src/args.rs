@@ -1,7 +1,7 @@
 //! The command line of all services, and how they exit.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::telemetry::log_fatal;
@@ -39,6 +39,18 @@ pub fn exit<E: fmt::Display>(service: &str, result: Result<(), E>) -> ExitCode {
 pub fn fatal_error_in<'a>(line: &'a str, service: &str) -> Option<&'a str> {
     let message = line.split_once("Z ERROR ").map_or(line, |(_, message)| message);
     message.strip_prefix(service)?.strip_prefix(": ")
+}
+
+/// A path or name as one word of a shell command.
+pub fn quoted(word: impl AsRef<std::ffi::OsStr>) -> String {
+    let word = word.as_ref().to_string_lossy();
+    shlex::try_quote(&word).map_or_else(|_| format!("{word:?}"), Into::into)
+}
+
+/// A path as a word that means the same in every working directory.
+#[must_use]
+pub fn quoted_path(path: &Path) -> String {
+    quoted(path.canonicalize().as_deref().unwrap_or(path))
 }
 
 #[cfg(test)]

@@ -39,6 +39,8 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 use tributary_types::{ChainId, Hash};
 
+use crate::args::quoted_path;
+
 const LOG: &str = "log";
 const LOG_MADE: &str = "made";
 const LOG_FORMAT: &str = "format";
@@ -68,10 +70,7 @@ pub enum Origin {
 #[derive(Debug, Error)]
 pub enum DataDirError {
     /// The directory is missing or empty, or the log is missing.
-    #[error(
-        "{0} has no data: is its disk mounted? `--create-data new` creates it for a new node, \
-         `--create-data replacement` for a node that has lost its data"
-    )]
+    #[error("{0} has no data: is its disk mounted?")]
     Missing(String),
     #[error(
         "the restore of {0} is not complete: repeat `tributary backup restore` or `recovery start`"
@@ -136,6 +135,12 @@ pub fn create(
     sync(&log)?;
     sync(data_dir)?;
     data_dir.parent().map_or(Ok(()), sync)
+}
+
+/// The shell line that creates the data of a node whose disk is lost.
+#[must_use]
+pub fn replacement_command(role: &str, config: &Path) -> String {
+    format!("tributary run {role} --config {} --create-data replacement", quoted_path(config))
 }
 
 /// Checks that a node may start from this directory.
@@ -299,12 +304,16 @@ pub fn outdated(data_dir: &Path, peer: &str, generation: u64) -> DataDirError {
 pub fn check_cluster(data_dir: &Path, expected: &Hash) -> Result<bool, DataDirError> {
     let file = data_dir.join(CLUSTER);
     let Some(stored) = read(&file)?.map(|text| text.trim().to_owned()) else { return Ok(false) };
-    if stored.is_empty() || !stored.bytes().all(|it| it.is_ascii_hexdigit()) {
+    let right = expected.to_string();
+    if stored == right {
+        return Ok(true);
+    }
+    // The file has no checksum, but the hashes of two clusters share about one digit in 16.
+    let shared = stored.bytes().zip(right.bytes()).filter(|(a, b)| a == b).count();
+    let is_hash = stored.len() == right.len() && stored.bytes().all(|it| it.is_ascii_hexdigit());
+    if !is_hash || shared > right.len() / 2 {
         tracing::warn!("{} is damaged, and is made again", file.display());
         return Ok(false);
-    }
-    if stored == expected.to_string() {
-        return Ok(true);
     }
     Err(DataDirError::OtherCluster {
         path: data_dir.display().to_string(),
@@ -454,6 +463,17 @@ mod tests {
         create(dir.path(), Origin::Replacement, CHAINS).unwrap();
         check(dir.path()).unwrap();
         assert!(recovering_lost_disk(dir.path(), CHAINS[0]).unwrap());
+    }
+
+    #[test]
+    fn a_damaged_record_is_not_taken_for_another_cluster() {
+        let (dir, own) = (tempfile::tempdir().unwrap(), Hash::from_bytes([0x11; 32]));
+        for text in [String::new(), "1".repeat(9), "1".repeat(63) + "3", "\0".repeat(64)] {
+            fs::write(dir.path().join(CLUSTER), text).unwrap();
+            assert!(!check_cluster(dir.path(), &own).unwrap());
+        }
+        record_cluster(dir.path(), &Hash::ZERO).unwrap();
+        assert!(matches!(check_cluster(dir.path(), &own), Err(DataDirError::OtherCluster { .. })));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use tributary_service::data_dir;
 use tributary_service::topology::ReplicaPlace;
 use tributary_transport::{NodeLinks, PeerLink, RequestError};
-use tributary_types::Hash;
+use tributary_types::{BlockHeight, Hash};
 use tributary_wire::node::{NodeReply, NodeRequest};
 
 use crate::error::StartError;
@@ -45,8 +45,15 @@ fn check_data(checked: &Checked, storage: &Storage) -> Result<bool, StartError> 
         let first = first.filter(|set| usize::from(validator) < set.keys().len());
         let stored = storage.last_certificate(chain)?.zip(first);
         if let Some(((header, certificate), validators)) = stored {
-            let other = |_| StartError::OtherGenesis { chain, cluster: cluster.hash };
-            certificate.verify(&cluster.hash, &header, &validators).map_err(other)?;
+            if certificate.verify(&cluster.hash, &header, &validators).is_err() {
+                // Later validators may have signed it. The hash of its parent covers the genesis too.
+                let below = BlockHeight::new(header.height.get().saturating_sub(1));
+                match storage.blocks.header(chain, below)? {
+                    Some(parent) if parent.hash(&cluster.hash) == header.parent => {}
+                    None if header.validator_set != validators.hash() => continue,
+                    _ => return Err(StartError::OtherGenesis { chain, cluster: cluster.hash }),
+                }
+            }
             data_dir::record_cluster(directory, &cluster.hash)?;
             return Ok(true);
         }

@@ -4,12 +4,13 @@
 use std::process::ExitCode;
 
 use clap::{Args as _, Command, FromArgMatches as _};
-use tributary_service::args::exit;
-use tributary_service::data_dir::{self, Origin};
+use tributary_service::args::{exit, quoted};
+use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_service::topology::NodeRole;
 use tributary_service::{ServiceArgs, own_address, runtime, settings, telemetry, wall_clock};
 use tributary_transport::topology::ask_once;
 
+use crate::error::StartError;
 use crate::node::checked::Checked;
 use crate::node::config::NodeConfig;
 use crate::node::host::Host;
@@ -42,7 +43,20 @@ pub fn main_of_program(role: NodeRole, program: Command) -> ExitCode {
 /// 0 after an orderly stop; else one sentence goes to standard error.
 #[must_use]
 pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
-    exit(&role.to_string(), run(role, arguments).map_err(|error| error.to_string()))
+    let name = role.to_string();
+    let sentence = |error: Box<dyn std::error::Error>| match error.downcast_ref::<StartError>() {
+        Some(StartError::DataDir(DataDirError::Missing(_))) => {
+            let ServiceArgs { config, set, .. } = &arguments.service;
+            let mut command = data_dir::replacement_command(&name, config);
+            command.extend(set.iter().map(|it| format!(" --set {}", quoted(it))));
+            format!(
+                "{error} If the disk is lost, run `{command}` as the node's user. Only a node that \
+                 has never run takes `new` instead"
+            )
+        }
+        _ => error.to_string(),
+    };
+    exit(&name, run(role, arguments).map_err(sentence))
 }
 
 fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::Error>> {
@@ -68,7 +82,7 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
     if arguments.service.check {
         data_dir::check_cluster(data_dir, &checked.cluster.hash)?;
         if !data_dir::rebuild::is_wanted(data_dir, wall_clock())? {
-            data_dir::check(data_dir)?;
+            data_dir::check(data_dir).map_err(StartError::from)?;
         }
         return Ok(());
     }

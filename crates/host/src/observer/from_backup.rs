@@ -75,7 +75,9 @@ impl Prepared {
         let (path, database) = (folder.join(CONTENTS), folder.join(DATABASE));
         match read_if_present(&path)? {
             Some(text) if database.try_exists().map_err(at(&database))? => {
-                let contents = serde_json::from_slice(text.as_bytes()).map_err(at(&path))?;
+                let contents = serde_json::from_slice(text.as_bytes()).map_err(|error| {
+                    at(&path)(format!("{error}. Repeat `tributary backup restore-observer`"))
+                })?;
                 Ok(Some(Self { folder, contents }))
             }
             // The process may have ended while it took them.

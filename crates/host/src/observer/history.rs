@@ -43,7 +43,7 @@ use crate::node::stop::Stop;
 use crate::storage::scrub::{Part, Scrub};
 use crate::storage::sealed::ChainPages;
 
-const FOLDER: &str = "blocks";
+pub const FOLDER: &str = "blocks";
 const CAUGHT_UP: &str = "caught-up.json";
 /// How often added chains and restores are looked for.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -84,10 +84,12 @@ pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
     let folder = shared.data_dir.join(FOLDER);
     loop {
         let prepared = Prepared::find(&shared.data_dir)?;
-        if prepared.is_some() {
-            tracing::info!("the data from the backup wait until the HF chain tells its epochs");
+        // With the wrong epochs, it would give up the right database.
+        let needs_epochs = prepared.is_some() || shared.restores.was_damaged;
+        if needs_epochs {
+            tracing::info!("the data wait until the HF chain tells its epochs");
         }
-        while prepared.is_some() && !shared.restores.is_confirmed() {
+        while needs_epochs && !shared.restores.is_confirmed() {
             if !shared.stop.pause(CHECK_INTERVAL) {
                 return Ok(());
             }
@@ -202,8 +204,7 @@ impl History {
         }
         for chain in new {
             let (handle, requests, certified) = self.wire(shared, chain);
-            let alarm = Alarm::load(&shared.data_dir, chain)?;
-            let alarm = alarm.map(|alarm| alarm.sentence(&shared.data_dir));
+            let alarm = Alarm::saved_sentence(&shared.data_dir, chain)?;
             let has_caught_up = lock(&self.caught_up).remove(&chain);
             let progress = Progress { has_caught_up, alarm: alarm.clone(), ..Progress::default() };
             let followed = Arc::new(Followed::new(handle, progress));
@@ -214,7 +215,7 @@ impl History {
             }
             let parts = (Arc::clone(shared), Arc::clone(self), followed);
             let run = move || follow(parts, requests, certified);
-            threads.others.push(shared.supervisor.thread(&format!("chain-{chain}"), run)?);
+            threads.others.push(shared.thread(&format!("chain-{chain}"), run)?);
         }
         threads.end_marks();
         let chains: Vec<_> =
@@ -279,7 +280,7 @@ fn follow(
     followed.handle.missing.state_is_at(header.clone());
     let (sender, fetched) = bounded(1);
     let fetcher = Fetcher::new(parts, sender, Tip::new(shared.cluster, header, set));
-    let fetcher = shared.supervisor.thread(&format!("fetcher-{chain}"), move || fetcher.run())?;
+    let fetcher = shared.thread(&format!("fetcher-{chain}"), move || fetcher.run())?;
     let (validator_sets, unprovable) = (ValidatorSets::default(), Vec::new());
     validator_sets.update(state.ledger.validator_sets());
     let _upkeep = start_upkeep(&shared, &history, &followed.handle, validator_sets.clone());
@@ -352,7 +353,8 @@ fn take_caught_up(folder: &Path) -> Result<Option<BTreeSet<ChainId>>, ObserverEr
     let Some(text) = read_if_present(&path)? else { return Ok(None) };
     std::fs::remove_file(&path).map_err(at(&path))?;
     tributary_files::sync_directory(folder).map_err(at(folder))?;
-    serde_json::from_slice(text.as_bytes()).map_err(at(&path))
+    let chains = serde_json::from_slice::<BTreeSet<ChainId>>(text.as_bytes());
+    Ok(chains.inspect_err(|error| tracing::warn!("{} is damaged: {error}", path.display())).ok())
 }
 
 fn entries(folder: &Path) -> Result<Vec<PathBuf>, ObserverError> {

@@ -28,6 +28,8 @@ const ROUND_PAUSE: Duration = Duration::from_millis(250);
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(5);
 
 pub struct Restores {
+    /// The file was unusable at the start, so only the HF chain knows the epochs.
+    pub was_damaged: bool,
     started: Instant,
     known: Mutex<Known>,
 }
@@ -47,10 +49,15 @@ impl Restores {
             let proof: EpochsProof = serde_json::from_slice(text.as_bytes()).map_err(at(&path))?;
             proof.verify(genesis).map_err(at(&path))
         };
-        let verified = read_if_present(&path)?.map(verify).transpose()?;
+        let verified = read_if_present(&path)?.map(verify).transpose();
+        let was_damaged = verified.is_err();
+        let verified = verified.unwrap_or_else(|error| {
+            tracing::warn!("a damaged file is fetched again: {error}");
+            None
+        });
         let verified = Arc::new(verified.unwrap_or_default());
         let known = Known { verified, confirmed: None, is_disputed: false };
-        Ok(Self { started: Instant::now(), known: Mutex::new(known) })
+        Ok(Self { was_damaged, started: Instant::now(), known: Mutex::new(known) })
     }
 
     pub fn verified(&self) -> Arc<Epochs> {
@@ -141,7 +148,7 @@ fn adopt(shared: &Shared, proof: &EpochsProof, epochs: &Epochs) -> Result<(), Ob
     let path = shared.data_dir.join(FILE);
     let text = serde_json::to_string_pretty(proof).map_err(at(&path))?;
     tributary_files::replace(&path, text, PUBLIC_MODE).map_err(at(&path))?;
-    tracing::warn!("the cluster is {epochs}: the observer gives up its blocks");
+    tracing::warn!("the cluster is {epochs}: the observer gives up its blocks of other epochs");
     let (verified, confirmed) = (Arc::new(epochs.clone()), Some(Instant::now()));
     *lock(&shared.restores.known) = Known { verified, confirmed, is_disputed: false };
     Ok(())

@@ -183,7 +183,7 @@ fn a_poll_ends_the_one_that_it_replaces() {
 
 #[test]
 fn a_validator_that_has_left_lets_no_relay_wait() {
-    let cluster = Cluster::running(2);
+    let mut cluster = Cluster::running(2);
     let read = NodeRequest::Query { chain: CHAIN, query: Query::Validators };
     let routers = [cluster.router(0), cluster.router(1)];
     // A follower may never learn of its removal.
@@ -206,6 +206,17 @@ fn a_validator_that_has_left_lets_no_relay_wait() {
     eventually("the remaining validator takes the poll", || {
         (member.ask(&poll) == Ok(NodeReply::OutgoingToPeers(vec![]))).then_some(())
     });
+
+    // Its data confirm the genesis, although other validators than the first have signed them.
+    let action = Action::SetRules(SetRules { chain: CHAIN, version: 8, limits: None });
+    let order = batch(&cluster.genesis, vec![Operation { id: fresh_id(), action }], vec![]);
+    assert_eq!(cluster.submit(&order).receipts.len(), 1);
+    drop((routers, left, member));
+    (0..2).for_each(|node| cluster.stop(node));
+    let record = cluster.config(1 - leader).data_dir.join("cluster");
+    std::fs::write(&record, "").unwrap();
+    cluster.start(1 - leader);
+    assert!(!std::fs::read(record).unwrap().is_empty());
 }
 
 #[test]
