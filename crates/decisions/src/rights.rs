@@ -147,7 +147,7 @@ impl Reader {
                 }) if self == Self::Institution(signed.order.account.institution()) => true,
                 _ => self.covers_institution(submitter),
             },
-            AnswerValue::Events(events) => {
+            AnswerValue::Events(events) | AnswerValue::EventsWithOlderLinks(events, _) => {
                 events.entries.iter_mut().for_each(|entry| self.hide_detail(entry));
                 true
             }

@@ -29,7 +29,7 @@ use tributary_ledger::{
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, AccountName, AssetId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId,
+    AccountId, AccountName, Amount, AssetId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId,
     Position, Receipt, Slot, SlotRange, TimeMs,
 };
 
@@ -330,7 +330,12 @@ pub enum AnswerValue {
     Transactions(Vec<BookedTransaction>),
     /// In the order of the query. `None` where there is no escrow that the caller may read.
     Escrows(Vec<Option<Escrow>>),
+    /// To [`Query::Events`], if released programs need other links in this page.
+    EventsWithOlderLinks(Events, OlderLinks),
 }
+
+/// The receipt details that released programs get for the legs at these positions.
+pub type OlderLinks = BTreeMap<Position, Amount>;
 
 /// The number of events in some blocks, by the slot of the account that routes each payment.
 /// An arrival from another chain counts too, for the payee's slot.

@@ -66,7 +66,7 @@ impl Admin<'_> {
     ) -> Result<Events, AskError> {
         let query = Query::Events { account: None, from: EventsFrom::Position(from), limit };
         let answer = self.client.read_as(chain, query, "events", |value| match value {
-            AnswerValue::Events(events) => Some(events),
+            AnswerValue::Events(it) | AnswerValue::EventsWithOlderLinks(it, _) => Some(it),
             _ => None,
         });
         Ok(answer.await?.value)

@@ -171,7 +171,7 @@ impl Client {
         let limit = u32::try_from(limit).unwrap_or(PAGE_ENTRIES_MAX);
         let query = Query::Events { account, from, limit };
         let answer = self.read_as(chain, query, "events", |value| match value {
-            AnswerValue::Events(events) => Some(events),
+            AnswerValue::Events(it) | AnswerValue::EventsWithOlderLinks(it, _) => Some(it),
             _ => None,
         });
         Ok(answer.await?.value)

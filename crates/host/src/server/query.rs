@@ -187,7 +187,7 @@ impl Queries {
         let page = self.archive.run(chain, move |wanted| {
             events::page(&blocks, reader, from, last, limit, window, &|| wanted.is_wanted())
         });
-        Ok((as_of, AnswerValue::Events(page.await?)))
+        Ok((as_of, page.await?))
     }
 
     async fn count(

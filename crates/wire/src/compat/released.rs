@@ -11,7 +11,9 @@
 //!
 //! Those programs are also refused the proof of an operation or a code that they could not decode. Elsewhere they get
 //! an older code of the same class in place of a newer one, and `OutcomeUnknown` for `NotFinal`.
-//! Release 0.3 is only refused the proofs of operations that came after it.
+//! Release 0.3 is refused the proofs of operations that came after it.
+//!
+//! In events, all releases see a leg from a hold as a capture, and a reversal of a customer's payment as a refund.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -23,7 +25,7 @@ use tributary_types::codec::decode_exact;
 use tributary_types::{Amount, BlockHeight, ChainId, Decode as _, OutcomeCode, Receipt};
 
 use crate::node::{NodeError, NodeReply};
-use crate::query::{Answer, AnswerValue};
+use crate::query::{Answer, AnswerValue, Events};
 use crate::refusal::RefusalCause;
 use crate::router::{Outcome, RouterError, RouterReply};
 use crate::{decode, encode};
@@ -97,18 +99,24 @@ pub fn router_reply(mut reply: Vec<u8>) -> Vec<u8> {
 /// An encoded [`NodeReply`] in the form that release 0.3 knows.
 #[must_use]
 pub fn node_reply_for_third_release(reply: Vec<u8>) -> Vec<u8> {
-    reword(reply, |decoded: NodeReply| {
-        matches!(decoded, NodeReply::Answer(it) if has_newer_proof(&it, RULES_OF_THIRD_RELEASE))
-            .then(|| NodeReply::Error(NodeError::Refused(NEWEST_PROOF.to_owned())))
+    reword(reply, |decoded| match decoded {
+        NodeReply::Answer(it) if has_newer_proof(&it, RULES_OF_THIRD_RELEASE) => {
+            Some(NodeReply::Error(NodeError::Refused(NEWEST_PROOF.to_owned())))
+        }
+        NodeReply::Answer(mut it) => relink(&mut it.value).then_some(NodeReply::Answer(it)),
+        _ => None,
     })
 }
 
 /// An encoded [`RouterReply`] in the form that release 0.3 knows.
 #[must_use]
 pub fn router_reply_for_third_release(reply: Vec<u8>) -> Vec<u8> {
-    reword(reply, |decoded: RouterReply| {
-        matches!(decoded, RouterReply::Answer(it) if has_newer_proof(&it, RULES_OF_THIRD_RELEASE))
-            .then(|| RouterReply::Error(RouterError::Refused(NEWEST_PROOF.to_owned())))
+    reword(reply, |decoded| match decoded {
+        RouterReply::Answer(it) if has_newer_proof(&it, RULES_OF_THIRD_RELEASE) => {
+            Some(RouterReply::Error(RouterError::Refused(NEWEST_PROOF.to_owned())))
+        }
+        RouterReply::Answer(mut it) => relink(&mut it.value).then_some(RouterReply::Answer(it)),
+        _ => None,
     })
 }
 
@@ -157,9 +165,21 @@ fn replace_codes<Head: DeserializeOwned>(reply: &mut [u8], item_bytes: usize) {
     }
 }
 
-/// `None` if it has no newer code. Only a code that a chain remembers can be in an answer.
+/// Puts the older links into a page of events. Returns whether it has changed the value.
+fn relink(value: &mut AnswerValue) -> bool {
+    let AnswerValue::EventsWithOlderLinks(page, links) = value else { return false };
+    let mut entries = std::mem::take(&mut page.entries);
+    for entry in &mut entries {
+        entry.receipt.detail = links.get(&entry.position).copied().unwrap_or(entry.receipt.detail);
+    }
+    *value = AnswerValue::Events(Events { entries, ..*page });
+    true
+}
+
+/// `None` if it has no newer code or link. Only a code that a chain remembers can be in an answer.
 fn with_older_codes(mut answer: Box<Answer>) -> Option<Box<Answer>> {
     let of_key = |key: &mut KeptKey| older_code(key.code).map(|older| key.code = older).is_some();
+    let is_relinked = relink(&mut answer.value);
     let changed = match &mut answer.value {
         AnswerValue::Payment(Some(found)) => usize::from(make_older(&mut found.receipt)),
         AnswerValue::Events(events) => {
@@ -169,7 +189,7 @@ fn with_older_codes(mut answer: Box<Answer>) -> Option<Box<Answer>> {
         AnswerValue::Keys(keys) => keys.iter_mut().flatten().map(of_key).map(usize::from).sum(),
         _ => 0,
     };
-    (changed > 0).then_some(answer)
+    (is_relinked || changed > 0).then_some(answer)
 }
 
 /// Returns whether it has changed the receipt.

@@ -117,6 +117,7 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "Transactions", NEW_REPLY),
     ("Query", "Escrows", "a new request: under rules 9 its refusal is reported"),
     ("AnswerValue", "Escrows", NEW_REPLY),
+    ("AnswerValue", "EventsWithOlderLinks", "a peer whose handshake is of a release gets `Events`"),
     ("Action", "change_credit", "only under rules 9; released programs are refused its proof"),
     ("Action", "reserve_name", "only under rules 9; released programs are refused its proof"),
     ("Action", "change_charter", "only under rules 8; released programs are refused its proof"),

@@ -4,11 +4,14 @@
 //! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
 //! caused, and the arrival of a transfer or an exchange, which the payer's chain reports.
 
+use tributary_chain::terms::Funding;
 use tributary_decisions::rights::Reader;
-use tributary_ledger::is_remembered;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{AccountId, BlockHeight, ExchangeStep, PaymentKind, Position};
-use tributary_wire::query::{Events, EventsFrom, HistoryEntry, SlotCounts};
+use tributary_ledger::{LegRole, is_remembered};
+use tributary_types::{AccountId, BlockHeight, ExchangeStep, Link, PaymentKind, Position};
+use tributary_wire::query::{
+    AnswerValue, Events, EventsFrom, HistoryEntry, OlderLinks, SlotCounts,
+};
 
 use crate::history::archive::arrivals::Arrivals;
 use crate::history::archive::block::Block;
@@ -32,7 +35,7 @@ pub fn page(
     limit: usize,
     window: IdWindow,
     is_wanted: &dyn Fn() -> bool,
-) -> Result<Events, ReadError> {
+) -> Result<AnswerValue, ReadError> {
     let first = match from {
         EventsFrom::Position(position) => position.max(start_of(BlockHeight::new(1))),
         EventsFrom::Time(time) => {
@@ -49,27 +52,54 @@ pub fn page(
         return Err(ReadError::NotYet(first));
     }
     let mut page = Events { entries: Vec::new(), next: first, more_from: None };
-    let mut outcomes = 0;
+    let (mut outcomes, mut links) = (0, OlderLinks::new());
     while limit > 0 && page.next.height() <= last {
         let block = history::block(reader, page.next.height())?;
         let time = block.header.time;
         let blocks = page.next.height().get() - first.height().get();
         let is_late = blocks > 0 && Downloads::are_late();
         if blocks >= BLOCKS_PER_PAGE_MAX || outcomes >= OUTCOMES_PER_PAGE_MAX || is_late {
-            return Ok(Events { more_from: Some(time), ..page });
+            page.more_from = Some(time);
+            break;
         }
         let arrivals = Arrivals::of(reader, window, &block, is_wanted)?;
         let entries = events_and_arrivals(&block, arrivals, of, page.next.index());
-        for Found { entry, .. } in entries.filter(|it| !it.is_arrival) {
-            if page.entries.len() == limit {
-                return Ok(Events { next: entry.position, more_from: Some(time), ..page });
-            }
-            page.entries.push(entry);
+        let mut entries = entries.filter(|it| !it.is_arrival).map(|it| it.entry);
+        let before = page.entries.len();
+        page.entries.extend(entries.by_ref().take(limit - before));
+        add_older_links(&block, &page.entries[before..], &mut links);
+        if let Some(left_out) = (page.entries.len() == limit).then(|| entries.next()).flatten() {
+            (page.next, page.more_from) = (left_out.position, Some(time));
+            break;
         }
         outcomes += block.outcome_count();
         page.next = start_of(block.header.height.next());
     }
-    Ok(page)
+    Ok(match links.is_empty() {
+        true => AnswerValue::Events(page),
+        false => AnswerValue::EventsWithOlderLinks(page, links),
+    })
+}
+
+/// Released programs add up captures and refunds by their links. Without these, a spent hold would seem to expire.
+fn add_older_links(block: &Block, entries: &[HistoryEntry], links: &mut OlderLinks) {
+    let mut exact = entries.iter().filter_map(|it| it.receipt.link());
+    if !exact.any(|it| matches!(it, Link::PartOf(_) | Link::ReversalIn(_))) {
+        return;
+    }
+    let booked = block.outcomes.transactions(&block.header, &block.body);
+    for leg in booked.iter().flat_map(|it| &it.legs) {
+        let link = match leg.role {
+            LegRole::Requested { funding: Funding::Hold(hold), .. } => Link::CaptureOf(hold),
+            LegRole::Requested { reverses: Some(id), .. } if leg.payment.credit.is_user() => {
+                Link::RefundOf(id)
+            }
+            _ => continue,
+        };
+        if entries.binary_search_by_key(&leg.position, |it| it.position).is_ok() {
+            links.insert(leg.position, link.to_detail());
+        }
+    }
 }
 
 /// Counts the events and arrivals of all institutions. It takes whole blocks, so it does not tell
@@ -182,9 +212,11 @@ mod tests {
         last: BlockHeight,
         limit: usize,
     ) -> Result<Events, ReadError> {
-        super::page(reader, of, from, last, limit, IdWindow { back_ms: 100, ahead_ms: 20 }, &|| {
-            true
-        })
+        let window = IdWindow { back_ms: 100, ahead_ms: 20 };
+        match super::page(reader, of, from, last, limit, window, &|| true)? {
+            AnswerValue::Events(page) => Ok(page),
+            other => panic!("{other:?}"),
+        }
     }
 
     fn reader() -> BlockReader {

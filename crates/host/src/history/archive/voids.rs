@@ -110,13 +110,20 @@ mod tests {
     use tributary_replica::store::StoredBlock;
     use tributary_types::payment::Payment;
     use tributary_types::{
-        AccountClass, Encode as _, InstitutionId, Link, OutcomeCode, Receipt, SigningKey, TimeMs,
+        AccountClass, ChainId, Encode as _, InstitutionId, Link, OutcomeCode, Receipt, SigningKey,
+        TimeMs,
     };
+    use tributary_wire::node::NodeReply;
+    use tributary_wire::query::{Answer, AnswerValue, EventsFrom};
+    use tributary_wire::router::RouterReply;
+    use tributary_wire::{encode, released};
 
     use super::*;
     use crate::history::archive::block::samples::{
         account, committed, payment, replica_with, stored_block, stored_block_of,
     };
+    use crate::history::archive::events;
+    use crate::history::archive::search::IdWindow;
 
     fn id(number: u8) -> PaymentId {
         PaymentId::new(TimeMs::new(1), [number; 10])
@@ -200,6 +207,40 @@ mod tests {
         assert!(
             ask(transactions, &blocks, Reader::Institution(InstitutionId::MAX), &[1]).is_empty()
         );
+    }
+
+    #[test]
+    fn released_programs_see_each_leg_from_a_hold_as_its_capture() {
+        let Payment { debit: payer, credit: payee, amount, asset, reference, .. } = payment(id(1));
+        let label = "fare".parse().unwrap();
+        let legs = [Funding::Credit, Funding::Hold(id(9)), Funding::Hold(id(9))]
+            .map(|funding| TransactionLeg { label, payer, payee, amount, funding });
+        let terms = TransactionTerms { account: payer, legs: legs.to_vec(), reversal: None };
+        let part = Receipt::refused(OutcomeCode::Committed, Link::PartOf(id(1)).to_detail());
+        let paid = terms.payments(id(1), asset, reference).into_iter().map(|it| (it, part));
+        let (submitted, late) = paid.partition(|it| it.0.id == id(1));
+        let stored = stored_block_of(1, 1, submitted, late);
+        let blocks = with_purposes(stored, vec![Purpose::Transaction(Box::new(terms))]);
+        let replies = |value| {
+            let (chain, time) = (ChainId::new(1), TimeMs::new(1));
+            let answer = Box::new(Answer { chain, height: FIRST, time, value });
+            (encode(&NodeReply::Answer(answer.clone())), encode(&RouterReply::Answer(answer)))
+        };
+        let (of, from) = (Reader::Merchant(payee), EventsFrom::Position(Position::NONE));
+        for limit in [2, 3] {
+            let window = IdWindow { back_ms: 100, ahead_ms: 20 };
+            let today = events::page(&blocks, of, from, FIRST, limit, window, &|| true).unwrap();
+            let (node, router) = replies(today.clone());
+            let AnswerValue::EventsWithOlderLinks(mut page, links) = today else { panic!("plain") };
+            assert!(links.len() == limit - 1 && page.entries.iter().all(|it| it.receipt == part));
+            for held in &mut page.entries[1..] {
+                held.receipt.detail = Link::CaptureOf(id(9)).to_detail();
+            }
+            let older = replies(AnswerValue::Events(page));
+            assert_eq!(released::node_reply_for_third_release(node.clone()), older.0);
+            assert_eq!(released::router_reply_for_third_release(router.clone()), older.1);
+            assert_eq!((released::node_reply(node), released::router_reply(router)), older);
+        }
     }
 
     #[test]
