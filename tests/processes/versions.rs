@@ -10,6 +10,7 @@
 //! | [`stored`], [`stored_second`], [`stored_third`] | today's programs open the stored clusters |
 //! | [`files`] | they open API keys, webhooks, names and journals |
 //! | [`rules`] | the rules are upgraded once all replicas are |
+//! | [`readers`] | the index, observers and warehouses of release 0.3 under the newest rules |
 //! | [`clearing`] | opening positions, and old programs at the limit of a cover |
 //! | [`frozen`] | a channel that release 0.2 froze thaws, and its backups restore |
 //! | [`large_slot`] | a slot that an old import has filled moves after the upgrade |
@@ -29,6 +30,7 @@ mod clients;
 mod files;
 mod frozen;
 mod large_slot;
+mod readers;
 mod rolling;
 mod rules;
 mod sdk;

@@ -39,6 +39,8 @@ const COLUMNS: &[&str] = &[
     "settlement_interval",
 ];
 const TOO_OLD: &str = "a router or node is too old for this: upgrade the programs first";
+const OLD_READERS: &str = "Observers that execute blocks, their warehouses and backup processes are \
+    not checked. Those of an earlier release stop at this upgrade, until you upgrade them.";
 
 #[derive(Debug, Subcommand)]
 pub enum RulesCommand {
@@ -47,6 +49,7 @@ pub enum RulesCommand {
     /// Switch every chain to the newest protocol version while payments go on. There is no way back.
     ///
     /// It refuses until every replica answers and knows the version. If it is interrupted, repeat it.
+    /// Upgrade observers and backup processes first: older ones stop, and so do their warehouses.
     Upgrade {
         /// Check everything, and change nothing.
         #[arg(long)]
@@ -118,7 +121,11 @@ pub async fn run(
         // Under older rules this fails, before any limit has changed.
         client.admin().orders_for_settlement(interval_ms).await.map_err(|it| explain(it, root))?;
     }
-    let mut changed = client.admin().order_rules(&plan().await?).await;
+    let orders = plan().await?;
+    if given.is_none() && !orders.is_empty() {
+        tell(OLD_READERS);
+    }
+    let mut changed = client.admin().order_rules(&orders).await;
     if let Err(RulesError::Operation(chain, error)) = &changed
         && is_unauthorized(error)
     {
@@ -194,6 +201,9 @@ async fn dry_run(client: &Client, root: &Path, skipped: &[ChainId]) -> Result<()
     let may_order = operators.peek().is_none() || operators.any(|it| it.id == client.institution());
     ensure!(may_order, "only an operating institution can change the rules");
     tell(&format!("Every replica knows version {RULES_MAX}. Chains that would switch: {old}."));
+    if old > 0 {
+        tell(OLD_READERS);
+    }
     Ok(())
 }
 

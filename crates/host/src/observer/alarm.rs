@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::epoch::CertifiedBlock;
 use tributary_chain::{Certificate, Header};
 use tributary_files::PUBLIC_MODE;
+use tributary_ledger::rules_version::{RULES_MAX, RULES_OF_THIRD_RELEASE};
 use tributary_service::wall_clock;
 use tributary_types::ChainId;
 use tributary_wire::node::ArchivedBlock;
@@ -15,6 +16,8 @@ use tributary_wire::node::ArchivedBlock;
 use super::{ObserverError, at, read_if_present};
 
 const FOLDER: &str = "alarms";
+/// How a reason ends, after the number, if its program has met newer rules. Release 0.3 writes this text.
+const UNKNOWN_RULES: &str = " is not a valid version of the rules for this program";
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Alarm {
@@ -59,11 +62,16 @@ impl Alarm {
         tributary_files::replace(&path, text + "\n", PUBLIC_MODE).map_err(at(&path))
     }
 
+    /// Sets aside the alarm of an older program that only lacked the rules. Its block is then executed.
     pub fn load(data_dir: &Path, chain: ChainId) -> Result<Option<Self>, ObserverError> {
         let path = path(data_dir, chain);
-        read_if_present(&path)?
-            .map(|it| serde_json::from_slice(it.as_bytes()).map_err(at(&path)))
-            .transpose()
+        let Some(text) = read_if_present(&path)? else { return Ok(None) };
+        let alarm: Self = serde_json::from_slice(text.as_bytes()).map_err(at(&path))?;
+        let Some(version) = lacked_rules(&alarm.reason) else { return Ok(Some(alarm)) };
+        let aside = data_dir.join(format!("alarm-chain-{chain}-before-rules-{version}.json"));
+        tracing::warn!("an older program's alarm about newer rules moves to {}", aside.display());
+        tributary_files::rename(&path, &aside).map_err(at(&aside))?;
+        Ok(None)
     }
 
     /// After a restore all chains run again, and the evidence stays under another name.
@@ -78,6 +86,24 @@ impl Alarm {
     }
 }
 
+/// The version of the rules that the alarm's program did not know, if this one knows it.
+fn lacked_rules(reason: &str) -> Option<u64> {
+    let (_, number) = reason.strip_suffix(UNKNOWN_RULES)?.rsplit_once(' ')?;
+    number.parse().ok().filter(|it| (RULES_OF_THIRD_RELEASE + 1..=RULES_MAX).contains(it))
+}
+
 fn path(data_dir: &Path, chain: ChainId) -> PathBuf {
     data_dir.join(FOLDER).join(format!("chain-{chain}.json"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_alarm_about_rules_that_are_now_known_is_set_aside() {
+        let lacked = |it: u64| lacked_rules(&format!("block 7 is invalid: {it}{UNKNOWN_RULES}"));
+        assert_eq!([0, 9, RULES_MAX + 1].map(lacked), [None, Some(9), None]);
+        assert_eq!(lacked_rules("block 9 executes to another header than the certified one"), None);
+    }
 }
