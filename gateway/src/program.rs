@@ -8,16 +8,16 @@ use std::time::Duration;
 use anyhow::Result;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tributary_client::{AskError, Client, ClientConfig, ConnectError};
+use tributary_client::{Access, AskError, Client, ClientConfig, ConnectError};
 use tributary_reports::routers;
 use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::settings::Settings as _;
 use tributary_service::shutdown::{stop_signal, survive_hangups};
 use tributary_service::with_causes;
-use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
+use tributary_service::{ServiceArgs, Supervisor, gateways, settings, telemetry};
 
-use crate::server::health::{Health, Stage};
+use crate::server::health::{Health, Stage, report_to_routers};
 use crate::server::tls::Tls;
 use crate::server::{Gateway, Pages};
 use crate::settings::GatewaySettings;
@@ -66,19 +66,31 @@ const METRICS: &[(&str, &str)] = &[
     ("tributary_clearing_awaits_wires", "1 after a restore, until the agent resumes."),
 ];
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Started {
+    /// `status` misses it when it stops.
+    AsService,
+    ByHand,
+}
+
 /// Runs the gateway of a configuration file until a signal stops it.
 #[must_use]
 pub fn main_of(arguments: &ServiceArgs, pages: Pages) -> ExitCode {
-    main(|| Ok(settings::load(arguments)?), pages, arguments.check)
+    main(|| Ok(settings::load(arguments)?), pages, arguments.check, Started::AsService)
 }
 
 /// With `only_check`, it reads every file and ends.
 #[must_use]
 pub fn main_with(settings: &GatewaySettings, pages: Pages, only_check: bool) -> ExitCode {
-    main(|| Ok(settings.clone()), pages, only_check)
+    main(|| Ok(settings.clone()), pages, only_check, Started::ByHand)
 }
 
-fn main(load: impl Fn() -> Result<GatewaySettings>, pages: Pages, only_check: bool) -> ExitCode {
+fn main(
+    load: impl Fn() -> Result<GatewaySettings>,
+    pages: Pages,
+    only_check: bool,
+    started: Started,
+) -> ExitCode {
     let run = || -> Result<()> {
         survive_hangups()?;
         telemetry::install_logs()?;
@@ -92,7 +104,7 @@ fn main(load: impl Fn() -> Result<GatewaySettings>, pages: Pages, only_check: bo
             return Ok(());
         }
         // A thread for each core: unlike a node, a gateway does all its work on these threads.
-        tokio::runtime::Runtime::new()?.block_on(serve(&settings, config, tls, pages))
+        tokio::runtime::Runtime::new()?.block_on(serve(&settings, config, tls, pages, started))
     };
     exit("gateway", run().map_err(|error| with_causes(error.as_ref())))
 }
@@ -102,6 +114,7 @@ async fn serve(
     config: ClientConfig,
     tls: Option<Arc<Tls>>,
     pages: Pages,
+    started: Started,
 ) -> Result<()> {
     let mut stop = std::pin::pin!(stop());
     let (supervisor, mut failures) = Supervisor::new();
@@ -132,11 +145,14 @@ async fn serve(
     supervisor.task("certificates", client.follow_certificate_files());
     let following = routers::follow(client.clone(), settings.client.clone());
     supervisor.task::<io::Error>("routers", async { match following.await {} });
-    let gateway = Gateway::bind_with(client, settings, tls, pages).await?;
+    let pays = matches!(client.access(), Access::Institution(_)) && client.observer().is_none();
+    let reports = report_to_routers(&client, gateways::own_name().parse()?);
+    let gateway = Gateway::bind_with(client.clone(), settings, tls, pages).await?;
     enter(gateway.stage());
     tracing::info!("listening at {}", gateway.url());
     tokio::select! {
         () = gateway.serve(Box::pin(stop)) => Ok(()),
+        never = reports, if pays && started == Started::AsService => match never {},
         failure = failures.first() => Err(failure.into()),
     }
 }

@@ -21,6 +21,7 @@ use tributary_decisions::router::validation::{
     check_and_count_legs, check_operations, check_payments,
 };
 use tributary_routing::RouteTable;
+use tributary_service::gateways::Gateways;
 use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
 use tributary_types::{ChainId, Hash, InstitutionId, PaymentRecord, Position};
@@ -56,6 +57,7 @@ pub struct FrontEndHandler {
     /// `None` for an auditor's router, and if the settings allow no messages.
     pub messages: Option<Messages>,
     pub metrics: RequestMetrics,
+    pub gateways: Gateways,
 }
 
 enum DecodedRequest {
@@ -85,6 +87,8 @@ enum WholeRequest {
     Engines,
     SentBatch { chain: ChainId, position: Position },
     ValidatorKey { node: String, chain: ChainId, validator: u16 },
+    GatewayRuns { name: String, fails: bool },
+    ForgetGateways,
 }
 
 impl FrontEndHandler {
@@ -161,6 +165,10 @@ impl FrontEndHandler {
             }
             RouterRequest::Cluster => WholeRequest::Cluster,
             RouterRequest::Clock => WholeRequest::Clock,
+            RouterRequest::GatewayRuns { name, fails } => {
+                WholeRequest::GatewayRuns { name: name.into(), fails }
+            }
+            RouterRequest::ForgetGateways => WholeRequest::ForgetGateways,
             RouterRequest::Engines => WholeRequest::Engines,
             RouterRequest::SentBatch { chain, position } => {
                 WholeRequest::SentBatch { chain, position }
@@ -236,6 +244,14 @@ impl FrontEndHandler {
                 validator_key::ask(&node, link, chain, validator).await
             }
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
+            WholeRequest::GatewayRuns { name, fails } => {
+                self.gateways.note(&name, fails);
+                Ok(RouterReply::Noted)
+            }
+            WholeRequest::ForgetGateways => {
+                self.gateways.forget();
+                Ok(RouterReply::Noted)
+            }
         }
     }
 
@@ -416,6 +432,8 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         | RouterRequest::Engines
         | RouterRequest::ValidatorKey { .. }
         | RouterRequest::Salvage(_)
+        | RouterRequest::GatewayRuns { .. }
+        | RouterRequest::ForgetGateways
         | RouterRequest::SentBatch { .. } => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
         RouterRequest::Message(_) => RequestKind::Message,

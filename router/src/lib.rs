@@ -42,7 +42,7 @@
 //!   never returns to an earlier version.
 //! - Requests wait for a full queue in arrival order. If too many wait, or for too long, they get
 //!   `overloaded` and are not executed. Nothing grows without bound.
-//! - The router has no durable state. Any number of routers may run, and killing one loses nothing
+//! - The router stores no payment. Any number of routers may run, and killing one loses nothing
 //!   that was acknowledged.
 //!
 //! [`quota`]: tributary_decisions::router::quota

@@ -132,6 +132,7 @@ impl Router {
             nodes: watch::Sender::default(),
             messages: signer.as_deref().and_then(|it| Messages::new(it, &endpoint, &limits)),
             metrics: RequestMetrics::new(),
+            gateways: Default::default(),
         });
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
         let address = listener.local_addr().map_err(StartError::Address)?;

@@ -116,6 +116,9 @@ async fn serve(
     let (supervisor, mut deaths) = Supervisor::new();
     let router = Router::start_with(config, &supervisor)?;
     supervisor.task("trust list", async { Err::<(), _>(stored.run().await) });
+    let file = settings.tls.trust_file(name).with_extension("gateways");
+    let keeping = router.handler().gateways.clone().keep_in(file);
+    supervisor.task("gateways", async { Err::<(), _>(keeping.await) });
     if settings.listen.or(settings.http).is_none() {
         supervisor.task(
             "address",

@@ -29,6 +29,7 @@ impl StatusSources {
 
     pub fn complete(&self, status: &mut ProcessStatus) {
         status.detours = self.endpoint.detours();
+        status.gateways = self.handler.gateways.heard();
         status.issuers = self.endpoint.issuers();
         status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
         status.anchor = self.endpoint.trust().anchor().map(|it| it.to_string());

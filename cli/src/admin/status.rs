@@ -37,9 +37,15 @@ pub struct StatusArguments {
     /// Also fail if the machines cannot restart one after the other, as while a link is broken.
     #[arg(long)]
     before_restart: bool,
+    /// First forget your retired gateways: all that do not run now.
+    #[arg(long)]
+    forget_gateways: bool,
 }
 
 pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -> Result<ExitCode> {
+    if arguments.forget_gateways {
+        Box::pin(gateway::forget(layout)).await?;
+    }
     let deadline = Instant::now() + arguments.wait.unwrap_or_default();
     let (view, findings, is_well) = loop {
         let (view, mut findings) = Box::pin(examine(layout)).await?;
@@ -101,7 +107,8 @@ pub async fn examine(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
     if Box::pin(addresses::learn(layout, &view)).await {
         (view, of_front_end) = Box::pin(look_as_front_end(layout)).await?;
     }
-    let mut findings = [findings::of(&view, wall_clock()), of_front_end, of_gateway].concat();
+    let mut findings = [findings::of(&view, wall_clock()), of_front_end].concat();
+    gateway::amend(layout, of_gateway, &mut findings);
     if view.institutions.is_empty() && findings.iter().all(|it| it.level != Level::Error) {
         findings.extend(Box::pin(front_end::silence(layout)).await);
     }

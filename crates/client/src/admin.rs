@@ -9,6 +9,7 @@ mod credit;
 pub(crate) mod engines;
 pub(crate) mod evidence;
 mod first_use;
+mod gateways;
 mod interval;
 pub(crate) mod opening;
 pub(crate) mod operations;

@@ -56,6 +56,8 @@ impl Reader {
             | RouterRequest::PayWithTerms { .. }
             | RouterRequest::Operate(_)
             | RouterRequest::Message(_)
+            | RouterRequest::GatewayRuns { .. }
+            | RouterRequest::ForgetGateways
             | RouterRequest::ValidatorKey { .. }
             | RouterRequest::Forward(_) => matches!(self, Self::Institution(_)),
         }

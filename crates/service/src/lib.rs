@@ -19,6 +19,7 @@ pub mod data_dir;
 pub mod failures;
 pub mod findings;
 pub mod forecast;
+pub mod gateways;
 pub mod limits;
 mod memory;
 pub mod observe;

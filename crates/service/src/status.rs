@@ -78,6 +78,9 @@ pub struct ProcessStatus {
     /// Of a process with several certificates: the end of each, as Unix time in ms.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub certificates: BTreeMap<String, u64>,
+    /// Of a router: the gateways that have ever told it that they run, by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub gateways: BTreeMap<String, crate::gateways::Heard>,
     /// What is wrong with it, even if it is ready.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,

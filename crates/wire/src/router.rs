@@ -89,6 +89,13 @@ pub enum RouterRequest {
     },
     /// An auditor asks an observer for its blocks, as it would ask a node. Routers refuse it.
     Salvage(Box<NodeRequest>),
+    /// A gateway says that it runs, and whether it has failed requests lately.
+    GatewayRuns {
+        name: PeerName,
+        fails: bool,
+    },
+    /// The router forgets all gateways. Those that run soon tell it again.
+    ForgetGateways,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,6 +128,8 @@ pub enum RouterReply {
     /// The node's key, with its signature over `key_offer_hash`.
     ValidatorKey(KeySignature),
     Salvage(Box<NodeReply>),
+    /// Answers `GatewayRuns` and `ForgetGateways`.
+    Noted,
 }
 
 /// What a router remembers of a batch.

@@ -1,9 +1,11 @@
-//! What a gateway tells its operators at `/readyz`, `/status` and `/metrics`.
+//! What a gateway tells its operators at `/readyz`, `/status` and `/metrics`, and through the routers.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
-use tributary_client::ChainId;
+use tributary_client::{ChainId, Client, PeerName};
+use tributary_service::gateways::REPORT_INTERVAL;
 use tributary_service::limits::Limit;
 use tributary_service::status::ProcessStatus;
 
@@ -58,6 +60,20 @@ impl Health {
         status.certificates.insert("front-end".to_owned(), front_end_ends_ms);
         status.certificates.extend(self.tls.as_ref().map(|it| ("https".to_owned(), it.ends_ms())));
         status.certificate_ends_ms = status.certificates.values().min().copied();
+    }
+}
+
+/// Tells the routers that this gateway runs. Poll it in the task that accepts connections, so that
+/// it falls silent if that hangs.
+pub async fn report_to_routers(client: &Client, name: PeerName) -> Infallible {
+    let client = client.with_deadline(REPORT_INTERVAL);
+    loop {
+        let fails = super::FAILURES.finding(std::time::Instant::now()).is_some();
+        // The links warn of their outages themselves.
+        for problem in client.admin().report_gateway(name.clone(), fails).await {
+            tracing::debug!("{problem}");
+        }
+        tokio::time::sleep(REPORT_INTERVAL).await;
     }
 }
 

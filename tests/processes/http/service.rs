@@ -179,6 +179,14 @@ fn a_gateway_tells_what_it_cannot_reach_and_takes_new_certificates() {
     wait_until("ready again", WAIT, || probe.get("readyz").0 == 200);
     drop(gateway);
     cluster.says("status --wait 30s", 0, &["this machine's gateway does not answer"]);
+
+    // Without this file, `status` knows only what it would on another machine.
+    fs::remove_file(cluster.path().join("gateway.toml")).unwrap();
+    cluster.run(&["cluster", "restart", "router-1"]);
+    let status = || text(&cluster.command(&["status"]).output().unwrap().stdout);
+    wait_until("the gateway is missed", WAIT, || status().contains("Payments over HTTP fail"));
+    cluster.run(&["status", "--forget-gateways", "--wait", "30s"]);
+    assert!(!status().contains("-gateway of"));
 }
 
 #[test]

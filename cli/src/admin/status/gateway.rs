@@ -1,11 +1,14 @@
-//! Asks the gateway that the cluster's directory configures, if that has an address for its status.
+//! Asks the gateway that the cluster's directory configures, if that has an address for its status,
+//! and joins its word with that of the routers.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 
+use anyhow::Result;
 use serde::Deserialize;
 use tributary_reports::status::findings::Finding;
-use tributary_reports::status::gateway;
+use tributary_reports::status::{ANSWER_WAIT, gateway};
+use tributary_service::gateways::own_name;
 
 use crate::cluster::layout::Layout;
 
@@ -33,4 +36,24 @@ pub async fn findings(layout: &Layout) -> Vec<Finding> {
             vec![Finding::warning("state gateway", text)]
         }
     }
+}
+
+/// What routers say of this machine's gateway gets a cure for this machine, unless `own` has that.
+pub fn amend(layout: &Layout, own: Vec<Finding>, findings: &mut Vec<Finding>) {
+    if layout.root().join(FILE).exists() {
+        let name = Some(own_name());
+        findings.retain(|it| it.on != name || own.iter().all(|own| own.cure != it.cure));
+        for finding in findings.iter_mut().filter(|it| it.on == name) {
+            finding.subject = "state gateway".to_owned();
+            finding.on = Some(gateway::GATEWAY.to_owned());
+        }
+    }
+    findings.extend(own);
+}
+
+pub async fn forget(layout: &Layout) -> Result<()> {
+    let client = crate::connect::connect(layout.root()).await?.with_deadline(ANSWER_WAIT);
+    let problems = client.admin().forget_gateways().await;
+    anyhow::ensure!(problems.is_empty(), "{}", problems.join("; "));
+    Ok(())
 }

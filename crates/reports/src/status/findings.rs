@@ -1,6 +1,7 @@
 //! What is wrong, and what to do about it. An error needs an operator now, a warning within days.
 
 mod engines;
+mod gateways;
 mod links;
 mod lost_disks;
 mod payments;
@@ -52,6 +53,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     }
     findings.extend(view.chains.iter().flat_map(engines::of));
     findings.extend(links::of(view));
+    findings.extend(gateways::of(view));
     findings.extend(super::backups::findings(view));
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));

@@ -4,6 +4,7 @@ use tributary_client::{
     ChainId, InstitutionEntry, InstitutionId, MemberCas, SigningKey, TrustList,
 };
 use tributary_service::Topology;
+use tributary_service::gateways::Heard;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::{
     BackupStatus, LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
@@ -411,4 +412,26 @@ fn only_a_chain_that_has_lost_too_many_disks_is_told_to_restore() {
         let cure = of_state(&view, &view.processes[2]).unwrap().cure;
         assert_eq!(cure, (empty < 2).then_some(Cure::Restart));
     }
+}
+
+#[test]
+fn a_gateway_is_missed_only_if_no_router_of_its_institution_hears_it() {
+    let with = |reports: &[(InstitutionId, &str, u64, bool)]| {
+        let mut view = view_of(&["a", "b", "c"], None, RouterAnswers::default(), |_, _| {});
+        for (router, &(institution, name, silent_ms, fails)) in
+            view.processes.iter_mut().zip(reports)
+        {
+            let (status, key) =
+                (router.status.as_mut().unwrap(), SigningKey::from_seed([1; 32]).public());
+            status.signer = Some(SignerStatus { institution, key, is_registered: Some(true) });
+            status.gateways.insert(name.to_owned(), Heard { silent_ms, fails });
+        }
+        texts(&view).concat()
+    };
+    let [own, other] = [1, 2].map(InstitutionId::new);
+    let silent = (own, "g", 9_000, true);
+    assert_eq!([with(&[]), with(&[silent, (own, "g", 0, false)])], ["", ""]);
+    assert!(with(&[silent, (other, "g", 0, false)]).contains("Payments over HTTP fail"));
+    assert!(with(&[silent, (own, "h", 0, false)]).contains("Another one runs"));
+    assert!(with(&[(own, "g", 0, true)]).ends_with("has just failed requests."));
 }
