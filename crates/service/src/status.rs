@@ -221,6 +221,9 @@ pub struct LedgerReport {
     pub validators_most: usize,
     /// The chains whose messages it no longer takes, because they have broken a rule.
     pub frozen: Vec<ChainId>,
+    /// On the HF chain: the added chains without slots.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub spare_chains: Vec<ChainId>,
     pub has_charter: bool,
     /// On the HF chain: the hash of its trust list.
     #[serde(skip_serializing_if = "Option::is_none")]

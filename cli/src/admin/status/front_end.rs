@@ -45,16 +45,22 @@ pub async fn connect(layout: &Layout, findings: &mut Vec<Finding>) -> Option<Cli
 pub async fn silence(layout: &Layout) -> Option<Finding> {
     let config = tributary_reports::routers::load_config(&layout.client()).ok()?;
     let routers: Vec<_> = config.routers.iter().map(ToString::to_string).collect();
+    let mut is_connected = false;
     let ask = async {
         let client = Client::connect(ClientConfig { deadline: ANSWER_WAIT, ..config }).await?;
+        is_connected = true;
         Ok::<_, ConnectError>(client.institutions().await.err())
     };
-    let text = match tokio::time::timeout(ANSWER_WAIT, ask).await {
+    let answer = tokio::time::timeout(ANSWER_WAIT, ask).await;
+    let text = match answer {
         Err(_)
         | Ok(Err(ConnectError::Ask(AskError::Unreachable { .. })))
-        | Ok(Ok(Some(AskError::Unreachable { .. }))) => {
-            format!("{NAME} gets no answer from {}: check that UDP passes.", routers.join(", "))
-        }
+        | Ok(Ok(Some(AskError::Unreachable { .. }))) => match is_connected {
+            true => format!("{NAME} reaches a router, but gets no answer of the HF chain from it."),
+            false => {
+                format!("{NAME} gets no answer from {}: check that UDP passes.", routers.join(", "))
+            }
+        },
         Ok(Err(error)) => format!("{NAME} cannot connect: {error}."),
         // A refusal is an answer too.
         Ok(Ok(_)) => return None,

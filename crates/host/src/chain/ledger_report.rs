@@ -64,7 +64,9 @@ impl LedgerReporter {
                 .filter_map(|it| Some(charter.member(*it)?.name.to_string()))
         });
         let departed = ledger.charter().into_iter().flat_map(|it| &it.inactive.departed);
+        let added = ledger.shape().into_iter().flat_map(|it| it.added).map(|it| it.id);
         let report = LedgerReport {
+            spare_chains: added.filter(|id| ranges.iter().all(|it| it.chain != *id)).collect(),
             trust_list: ledger
                 .charter()
                 .filter(|_| ledger.kind() == ChainKind::Hf)

@@ -262,7 +262,8 @@ fn of_forecasts(view: &ClusterView) -> Vec<Finding> {
 /// Two nodes run, and one does not reach the other.
 fn of_connections(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
     let runs = |name: &str| {
-        view.active_processes().any(|it| it.name == name && it.state != State::NoAnswer)
+        view.active_processes()
+            .any(|it| it.name == name && it.state != State::NoAnswer && !it.is_down())
     };
     if process.status.as_ref()?.findings.iter().any(|it| it.subject == "refused") {
         return None;

@@ -17,6 +17,12 @@ pub fn obstacle(view: &ClusterView, nodes: &[&str]) -> Option<String> {
 /// Why the nodes must not restart one after the other. A chain that is too small to bear any fault
 /// is no reason, because it could never be upgraded.
 pub fn obstacle_to_restarts(view: &ClusterView) -> Option<String> {
+    if let Some(chain) = view.chains.iter().find(|it| it.unplaced() > 0).map(|it| it.chain) {
+        return Some(format!(
+            "this machine's topology lacks validators of chain {chain}, so they were not checked. \
+             Update it with `sudo tributary machines list`, or add them to topology.toml"
+        ));
+    }
     view.processes.iter().find_map(|process| {
         let node = [process.name.as_str()];
         let mut chains = view.chains.iter().filter(|it| it.engine.tolerated_crashes > 0);
@@ -74,18 +80,22 @@ fn lost_quorum(view: &ClusterView, chain: &ChainView, nodes: &[&str]) -> Option<
             _ => ready.push(node.as_str()),
         }
     }
+    let quorum = chain.engine.kind.ordering_quorum(chain.voters().count() + chain.unplaced());
+    if chain.unplaced() > 0 {
+        reasons.push("this machine's topology lacks some of its validators".to_owned());
+    }
     let link = |from: &str, to: &str| view.process(from)?.node()?.peers.get(to).copied();
     let reaches_quorum = |one: &str| {
         let reached =
             ready.iter().filter(|it| ![link(one, it), link(it, one)].contains(&Some(false)));
-        reached.count() >= chain.quorum()
+        reached.count() >= quorum
     };
     // Under Raft only the leader needs to reach a quorum.
-    let needed = if chain.engine.kind.is_raft() { 1 } else { chain.quorum() };
+    let needed = if chain.engine.kind.is_raft() { 1 } else { quorum };
     if ready.iter().filter(|it| reaches_quorum(it)).count() >= needed {
         return None;
     }
-    if ready.len() >= chain.quorum() {
+    if ready.len() >= quorum {
         reasons.push(format!("{} are not all connected to each other", ready.join(", ")));
     }
     let why = if reasons.is_empty() { "it has too few replicas" } else { &reasons.join(", ") };

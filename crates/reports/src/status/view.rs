@@ -115,7 +115,12 @@ impl ClusterView {
         let institutions = InstitutionView::all(topology, &answers.router);
         processes.iter_mut().for_each(|process| process.check_key(&institutions));
         let chain = |chain| ChainView::of(chain, topology, &processes, &answers.router);
-        let chains: Vec<_> = live.into_iter().map(chain).collect();
+        let mut chains: Vec<_> = live.into_iter().map(chain).collect();
+        if answers.router.lasting.is_none() {
+            let ledgers = chains.iter().filter_map(|it| it.ledger.as_ref());
+            let spare: Vec<_> = ledgers.flat_map(|it| &it.spare_chains).copied().collect();
+            chains.iter_mut().for_each(|it| it.is_spare = spare.contains(&it.chain));
+        }
         let replicas = chains.iter().flat_map(|chain| &chain.replicas);
         let seen: BTreeSet<_> =
             replicas.filter(|it| it.report.is_some()).map(|it| &it.node).collect();
@@ -240,6 +245,16 @@ impl ProcessView {
         }
     }
 
+    /// Of a node: whether it has ended, or answers only to say why it does not start. The network is
+    /// then not to blame for its missing links.
+    pub fn is_down(&self) -> bool {
+        let refused = std::io::ErrorKind::ConnectionRefused.to_string();
+        match &self.status {
+            Some(status) => status.node.is_none(),
+            None => self.state == State::NoAnswer && self.reasons.contains(&refused),
+        }
+    }
+
     pub fn is_drained(&self) -> bool {
         self.node().is_some_and(|node| node.drained)
     }
@@ -349,6 +364,12 @@ impl ChainView {
                     .as_ref()
                     .is_none_or(|ledger| ledger.validators.contains(&it.validator))
         })
+    }
+
+    /// How many of its validators the topology lacks. Nothing is known of them.
+    pub fn unplaced(&self) -> usize {
+        let validators = self.ledger.iter().flat_map(|it| &it.validators);
+        validators.filter(|number| self.replicas.iter().all(|it| it.validator != **number)).count()
     }
 
     pub fn quorum(&self) -> usize {

@@ -10,6 +10,9 @@ pub(super) fn of(view: &ClusterView) -> impl Iterator<Item = Finding> {
     for process in &view.processes {
         let (name, here) = (&process.name, process.http.ip());
         for (node, through) in process.status.iter().flat_map(|status| &status.detours) {
+            if view.process(node).is_some_and(|it| it.is_down()) {
+                continue;
+            }
             let mut ends = match view.process(node).map(|it| it.http.ip()) {
                 Some(there) if there != here && !there.is_unspecified() => {
                     [here, there].map(|it| it.to_string())

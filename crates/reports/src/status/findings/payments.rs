@@ -64,8 +64,7 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
                 .with_command(add),
         );
     }
-    let is_placed = |number: &&u16| view.replicas.iter().any(|it| it.validator == **number);
-    let placed = ledger.validators.iter().filter(is_placed).count();
+    let placed = now - view.unplaced();
     if placed < now {
         let text = format!(
             "chain {chain} has {now} validators, but the topology places only {placed}: add the \

@@ -145,7 +145,13 @@ fn ledger(limits: &[LimitUse]) -> LedgerReport {
 }
 
 fn findings_of(ledger: &LedgerReport) -> Vec<String> {
-    findings(|it, _| node(it).replicas.values_mut().for_each(|it| it.ledger = Some(ledger.clone())))
+    texts(&view_with(ledger))
+}
+
+fn view_with(ledger: &LedgerReport) -> ClusterView {
+    view_of(&["a", "b", "c"], None, RouterAnswers::default(), |it, _| {
+        node(it).replicas.values_mut().for_each(|it| it.ledger = Some(ledger.clone()));
+    })
 }
 
 #[test]
@@ -434,4 +440,35 @@ fn a_gateway_is_missed_only_if_no_router_of_its_institution_hears_it() {
     assert!(with(&[silent, (other, "g", 0, false)]).contains("Payments over HTTP fail"));
     assert!(with(&[silent, (own, "h", 0, false)]).contains("Another one runs"));
     assert!(with(&[(own, "g", 0, true)]).ends_with("has just failed requests."));
+}
+
+#[test]
+fn the_network_is_not_blamed_for_a_node_that_does_not_run() {
+    for (state, status) in
+        [(State::NotReady, Some(ProcessStatus::default())), (State::NoAnswer, None)]
+    {
+        let mut view = view_of(&["a", "b", "c"], None, RouterAnswers::default(), |it, _| {
+            node(it).peers = [("c".into(), false)].into();
+            it.detours = [("c".into(), "a".into())].into();
+        });
+        (view.processes[2].state, view.processes[2].status) = (state, status);
+        view.processes[2].reasons = vec!["connection refused".to_owned()];
+        view.chains[0].replicas[2].report = None;
+        let found = texts(&view).concat();
+        assert!(found.starts_with("error: c ") && !found.contains("UDP"), "{found}");
+    }
+}
+
+#[test]
+fn no_gate_counts_on_validators_that_the_topology_lacks() {
+    let view = view_with(&LedgerReport { validators: (0..5).collect(), ..ledger(&[]) });
+    for why in [stops::obstacle_to_restarts(&view), stops::obstacle(&view, &["a"])] {
+        assert!(why.unwrap().contains("topology lacks"));
+    }
+}
+
+#[test]
+fn a_spare_chain_is_known_without_a_router() {
+    let spare = LedgerReport { spare_chains: vec![ChainId::new(1)], ..ledger(&[]) };
+    assert_eq!([spare, ledger(&[])].map(|it| view_with(&it).chains[0].is_spare), [true, false]);
 }
