@@ -13,6 +13,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use tributary_reports::status::findings::Finding;
 use tributary_reports::status::view::ClusterView;
 use tributary_reports::status::{ANSWER_WAIT, http_get_within};
+use tributary_service::topology::stored::StoredTopology;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
@@ -77,6 +78,12 @@ async fn collect(layout: &Layout, processes: &[Own]) -> Vec<Entry> {
         ("machine.txt".to_owned(), system()),
         ("topology.toml".to_owned(), settings(&layout.topology(), true)),
     ];
+    // `examine` has stored the newest one, if a router answers.
+    if let Some(proof) = StoredTopology::of(&layout.topology()).newest() {
+        let mut topology = serde_json::json!(proof.topology);
+        redact::status("", &mut topology);
+        entries.push(("ledger-topology.json".to_owned(), Ok(format!("{topology:#}\n"))));
+    }
     if processes.is_empty() {
         let reason = anyhow!("no process has settings here that this user may read");
         entries.push(("logs, metrics and settings".to_owned(), Err(reason)));

@@ -64,6 +64,7 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
         "delta shard-node localhost:",
     );
     assert!(!serial.contains("warning"), "{serial}");
+    delta.run("sudo tributary support-bundle help.zip && sudo grep -q removed_replicas help.zip");
     let proof = delta.etc().join("topology.proof");
     wait_until("delta has its new address", LIMIT, || {
         fs::read_to_string(&proof).expect("a proof").contains("localhost")
