@@ -10,7 +10,8 @@
 //!   - a read needs a later block time than that of an idle chain;
 //!   - a read or a follower waits for a header with a state root, which the header of such a block
 //!     has;
-//!   - requests wait, and block time is too far behind to reach the present in one step.
+//!   - requests wait, and block time is too far behind to reach the present in one step;
+//!   - block time is over a week behind, and the rules allow no leap.
 //! - A step of a change of the validators gets a block of its own ([`crate::membership`]).
 //! - A chain whose validators cannot sign stops before its blocks are too far from the next
 //!   certificate to be proved ([`crate::Limits::uncertified_blocks_max`]).
@@ -24,6 +25,7 @@ use std::time::Duration;
 use tributary_chain::succession::ValidatorStep;
 use tributary_chain::{Batch, Body, ClockReport, Delivery};
 use tributary_ledger::DeliveryCheck;
+use tributary_ledger::rules_version::RULES_WITH_TIME_LEAPS;
 use tributary_types::codec::Encode;
 use tributary_types::{Signature, TimeMs};
 
@@ -43,6 +45,8 @@ pub const ITEM_BYTES_MAX: usize = ENTRY_BYTES_MAX - (64 << 10);
 /// The shortest interval between pipelined blocks that are not full. Each block has a fixed CPU cost.
 const BLOCK_INTERVAL_MIN: Duration = Duration::from_millis(2);
 const BLOCKS_PER_ROUND_TRIP_MAX: u32 = 8;
+/// How far an idle chain that cannot leap may fall behind the clocks: 168 blocks by default.
+const IDLE_LAG_MS_MAX: u64 = 7 * 86_400_000;
 
 impl Replica {
     /// Queues a batch whose signatures the host has verified. It gets one [`Reply`].
@@ -289,13 +293,17 @@ impl Replica {
         let needs_state_root = (self.reads.want_provable()
             || self.snapshot_queue.needs_block_after(self.ledger.header()))
             && !self.in_flight.iter().any(|block| block.body.is_time_only());
-        if !idle && !has_requests && !needs_state_root {
+        let may_lag = self.now.is_some_and(|now| self.lags_far(self.expected_time, now.wall));
+        if !idle && !has_requests && !needs_state_root && !may_lag {
             return false;
         }
         let Some((present, clocks)) = self.present() else { return false };
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
         // A block advances time by a bounded step. Catch up first, or new ids would seem to be from the future.
-        if needs_state_root || has_requests && present > self.expected_time.plus_ms(step_ms_max) {
+        if needs_state_root
+            || self.lags_far(self.expected_time, present)
+            || has_requests && present > self.expected_time.plus_ms(step_ms_max)
+        {
             return self.propose(Gathered::without_requests(clocks, None));
         }
         let is_interval_over = self.next_block_in() == Some(Duration::ZERO);
@@ -308,6 +316,14 @@ impl Replica {
             return self.propose(Gathered::without_requests(clocks, None));
         }
         false
+    }
+
+    /// Whether block time must catch up although no request waits, so that the next one waits little.
+    pub(crate) fn lags_far(&self, time: TimeMs, present: TimeMs) -> bool {
+        self.ledger.rules_version() < RULES_WITH_TIME_LEAPS
+            && present
+                > time.plus_ms(IDLE_LAG_MS_MAX.max(self.ledger.parameters().time_step_ms_max))
+            && !self.awaits_epoch()
     }
 
     /// The median of the validators' clocks, and their reports. `None` without reports of a quorum.

@@ -16,7 +16,7 @@ pub struct Pulse {
     commit: u64,
     /// When the chain last committed, or had no reason not to.
     moved_at: Instant,
-    /// Since when it has been catching up with the clock. An idle chain does not catch up.
+    /// Since when it has been catching up with the clock. An idle chain may stay behind.
     behind_since: Option<Instant>,
 }
 

@@ -71,7 +71,8 @@ impl NodeReadiness {
             let days = health.time_behind_ms? / DAY_MS;
             (health.leads && rules < RULES_WITH_TIME_LEAPS && days >= IDLE_WARNING_DAYS).then(|| {
                 let text = format!(
-                    "leads chain {chain}, which is {days} days behind the clock, so its next payment will wait."
+                    "leads chain {chain}, which is {days} days behind the clock. Payments wait while it \
+                     catches up: leave the nodes running. Afterwards, newer rules prevent this."
                 );
                 Finding::warning(format!("pause {chain}"), text).with_cure(Cure::RulesUpgrade)
             })

@@ -71,7 +71,9 @@ impl Replica {
     }
 
     fn needs_empty_block(&self, turn: Turn, present: TimeMs) -> bool {
-        self.grants_wanted_block(turn) || self.is_ledger_urgent(present)
+        self.grants_wanted_block(turn)
+            || self.is_ledger_urgent(present)
+            || self.lags_far(self.ledger.header().time, present)
     }
 
     fn grants_wanted_block(&self, turn: Turn) -> bool {

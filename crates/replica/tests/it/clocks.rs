@@ -95,6 +95,24 @@ fn under_rules_9_a_pause_of_500_days_costs_a_few_blocks() {
 }
 
 #[test]
+fn under_rules_8_a_chain_catches_up_unasked_but_follows_no_single_clock() {
+    for (mut genesis, configs) in [
+        (genesis(3), (0..3).map(config).collect::<Vec<_>>()),
+        (bft_genesis(4), (0..4).map(bft_config).collect()),
+    ] {
+        genesis.parameters.rules = 8;
+        let mut cluster = Cluster::with_genesis(genesis, configs, 3);
+        let leader = cluster.await_leader().unwrap();
+        for (ahead, days) in [(vec![leader], 0), (cluster.validators().collect(), 2)] {
+            ahead.into_iter().for_each(|it| cluster.set_wall_skew_ms(it, 9 * DAY_MS));
+            cluster.run(10_000);
+            let time = cluster.replica(leader).ledger().header().time;
+            assert_eq!(time.since_ms(START) / DAY_MS.unsigned_abs(), days);
+        }
+    }
+}
+
+#[test]
 fn a_leader_waits_for_the_clocks_of_a_quorum() {
     let mut cluster = Cluster::new(1, 4);
     let request = cluster.submit(0, 1);
