@@ -64,12 +64,12 @@ fn a_platform_adds_a_machine_whose_old_data_and_damaged_topology_do_no_harm() {
         "delta shard-node localhost:",
     );
     assert!(!serial.contains("warning"), "{serial}");
-    delta.run("sudo tributary support-bundle help.zip && sudo grep -q removed_replicas help.zip");
     let proof = delta.etc().join("topology.proof");
     wait_until("delta has its new address", LIMIT, || {
         fs::read_to_string(&proof).expect("a proof").contains("localhost")
     });
     its_seed_stays_a_file(&mut delta);
+    its_bundle_has_the_ledgers_topology(&mut delta);
 
     delta.stop();
     fs::rename(&data, &newer).and_then(|()| fs::rename(&old, &data)).expect("renamed");
@@ -148,4 +148,10 @@ fn lose_only_the_log(delta: &mut Machine, first_proof: &[u8]) {
     wait_until("the validator recovers before it votes", LIMIT, || {
         delta.log("shard-node").contains("recovery from the lost disk is complete")
     });
+}
+
+fn its_bundle_has_the_ledgers_topology(delta: &mut Machine) {
+    delta.says("tributary support-bundle /etc/tributary/help.zip", 0, "Wrote");
+    let bundle = fs::read(delta.etc().join("help.zip")).expect("a bundle");
+    assert!(String::from_utf8_lossy(&bundle).contains("\"removed_replicas\""));
 }
