@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use tributary_service::data_dir::{self, Origin};
+
 use super::Vault;
 use crate::cluster::{Cluster, shown, text};
 
@@ -50,6 +52,14 @@ pub fn recover_over_old_data(cluster: &Cluster, vault: &Vault, id: &str) {
     // As after `node rebuild`.
     fs::remove_file(data.join("log/restored")).expect("removed");
     cluster.says(&line, 0, &["shard-1 were replaced since", "already restored"]);
+    let unfinished = fs::read_to_string(&record).expect("read").replace("finished", "restored");
+    fs::write(&record, &unfinished).expect("written");
+    cluster.says(&line, 1, &["add --despite shard-1"]);
+    cluster.says(&format!("{line} --despite shard-1"), 0, &["Start it with"]);
+    fs::write(&record, &unfinished).expect("written");
+    fs::remove_dir_all(data.join("log")).expect("removed");
+    data_dir::create(&data, Origin::Replacement, []).expect("created");
+    cluster.says(&line, 0, &["shard-1 were replaced since", "Start it with"]);
     fs::remove_dir_all(data.join("log")).expect("removed");
     cluster.says(&line, 1, &["shard-1 has lost its data since"]);
     // As after a kill before this node's last rename.

@@ -19,7 +19,7 @@ use crate::admin::backup::place::restore_observer;
 use crate::admin::deploy::files::Holder;
 use crate::admin::local_nodes::own_nodes;
 use crate::admin::machines::local_addresses;
-use crate::admin::machines::machine::machine_of;
+use crate::admin::machines::machine::{machine_of, machine_of_name};
 use crate::cluster::layout::Layout;
 use crate::directory::{self, INSTALLED};
 use crate::features::charter::anchor::ca_file;
@@ -93,8 +93,12 @@ pub fn moved_hosts(
     }
     let own = StoredTopology::of(&layout.topology()).newest().map(|it| it.topology.serial);
     let is_newer = own > ledger.map(|it| it.serial);
+    // An override for NAT is no move, and must not be published as one.
+    for kept in local_addresses::overrides(layout.root())?.iter().filter(|it| !it.is_offline) {
+        hosts.remove(machine_of_name(&kept.process));
+    }
     hosts.retain(|name, host| {
-        let prefix = format!("{}:", String::from(host.clone()));
+        let prefix = format!("{host}:");
         let old = listed().find(|it| machine_of(it) == name.as_str());
         let old = old.map(|it| it.address.as_ref().unwrap_or(&it.http).to_string());
         is_newer && old.map_or(ledger.is_none(), |it| !it.starts_with(&prefix))

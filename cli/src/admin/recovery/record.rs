@@ -129,7 +129,6 @@ impl Record {
             tell("No task is open on this machine.");
             return;
         }
-        self.missing.iter().for_each(|it| tell(&format!("warning: {it}")));
         let open = Vec::from_iter(self.open.iter().copied());
         for group in open.chunk_by(|a, b| self.start_of(*a) == self.start_of(*b)) {
             tell(&format!("Still to do, for everything since {}:", self.since_for(group[0])));

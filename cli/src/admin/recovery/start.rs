@@ -65,7 +65,7 @@ pub struct StartArguments {
     /// How long to wait for the other machines to stop.
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = parse_timeout)]
     wait: Duration,
-    /// Do not wait for these processes.
+    /// Do not wait for these processes, and accept their data if they were rebuilt.
     #[arg(long, value_name = "PROCESS", value_delimiter = ',')]
     despite: Vec<String>,
     /// Do not call systemctl: you stop and start the processes.
@@ -114,6 +114,7 @@ pub fn run(layout: &Layout, arguments: &StartArguments, format: Format) -> Resul
         "a machine with a node needs the backup, not --like"
     );
     let (_lock, id) = (record::lock(layout)?, arguments.id.clone().unwrap_or_else(|| record.id()));
+    record.missing.iter().for_each(|it| tell(&format!("warning: {it}")));
     let mut recovery = Recovery { layout, arguments, genesis, backup, nodes, record };
     let is_same = |earlier: &Record| earlier.id() == id && !arguments.again;
     match Record::of(layout)? {
@@ -191,11 +192,22 @@ impl Recovery<'_> {
     fn resume(&mut self, earlier: Record) -> Result<()> {
         self.record = earlier;
         for NodeConfig { name, data_dir: data, .. } in self.unrestored()? {
+            ensure!(
+                data_dir::check(&data).is_ok(),
+                "{name} has lost its data since this restore, and must get them from the other \
+                 nodes: see {LOST_DISK}, and then repeat this command. To roll back all machines once \
+                 more, add --again"
+            );
             // Rebuilt data have no mark. Nor have old ones, but a finished recovery starts nothing.
             ensure!(
-                self.record.stage == Stage::Finished && data_dir::check(&data).is_ok(),
-                "{name} has lost its data since this restore, and must get them from the other \
-                 nodes: see {LOST_DISK}. To roll back all machines once more, add --again"
+                self.record.stage == Stage::Finished
+                    || data_dir::rebuild::is_recovering(&data)
+                    || self.arguments.despite.contains(&name)
+                    || block_on(look_at_processes(self.layout.root()))?
+                        .process(&name)
+                        .is_some_and(|it| barrier::is_restored(it, &self.record.id())),
+                "{name} has other data than this restore made. If it was rebuilt since, add --despite \
+                 {name}. Never start data from before the restore: see {LOST_DISK}"
             );
             tell(&format!(
                 "The data of {name} were replaced since. `tributary status` checks them."
@@ -251,7 +263,6 @@ impl Recovery<'_> {
         tell(&format!(
             "Backup {id} ends at {since}. Later payments of every institution are lost."
         ));
-        missing.iter().for_each(|it| tell(&format!("warning: {it}")));
         let mut has_later =
             view.chains.iter().any(|it| it.height > Some(restore.cut(it.chain).height.get()));
         for node in &self.nodes {
@@ -268,7 +279,7 @@ impl Recovery<'_> {
             ));
         }
         for (name, host) in hosts {
-            tell(&format!("The address of {name} is {}.", String::from(host.clone())));
+            tell(&format!("The address of {name} is {host}."));
         }
         tell(if self.uses_units() || self.is_local() {
             "This stops the machine's processes, and moves their data aside."
@@ -338,7 +349,8 @@ impl Recovery<'_> {
             "no old data were deleted, so the disk needs room for both. Repeat the command after \
              fixing this",
         )?;
-        report.warnings.iter().for_each(|it| tell(&format!("warning: {it}")));
+        let untold = report.warnings.iter().filter(|it| !self.record.missing.contains(it));
+        untold.for_each(|it| tell(&format!("warning: {it}")));
         for folder in aside {
             tell(&format!("Old data are in {}: never start them.", folder.display()));
         }
