@@ -12,6 +12,10 @@ use tributary_client::{
     wall_clock,
 };
 use tributary_service::Topology;
+use tributary_transport::{Endpoint, Expected, RoleKind};
+use tributary_types::{BlockHeight, ChainId};
+use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
+use tributary_wire::router::{RouterReply, RouterRequest};
 
 use crate::backup::Vault;
 use crate::cluster::{Cluster, SMALL, shown, text, wait_until};
@@ -117,7 +121,28 @@ fn wait_until_idle(cluster: &Cluster) {
     });
 }
 
-fn check_salvage(cluster: &Cluster, vault: &Vault) {
+/// Asks the observer for a block, with the certificate of this directory.
+fn salvage_as(folder: &std::path::Path) -> NodeReply {
+    let config = ClientConfig::load(&folder.join("client.toml")).expect("valid");
+    let address = Topology::load(&folder.join("topology.toml")).expect("read").observers[0].address;
+    let (chain, from) = (ChainId::new(1), BlockHeight::new(1));
+    let request = RouterRequest::Salvage(Box::new(NodeRequest::Blocks { chain, from, to: from }));
+    let reply = tokio::runtime::Runtime::new().expect("threads").block_on(async {
+        let endpoint = Endpoint::client(&config.credentials).expect("a port").with_typed_errors();
+        let link = endpoint.connect(address, Expected::any(RoleKind::Auditor));
+        link.request(tributary_wire::encode(&request)).await.expect("a reply")
+    });
+    match tributary_wire::decode(&reply).expect("decoded") {
+        RouterReply::Salvage(reply) => *reply,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn check_salvage(cluster: &Cluster, vault: &Vault, merchant: &Holder<'_>) {
+    for reply in [merchant.folder.as_path(), cluster.path()].map(salvage_as) {
+        let NodeReply::Error(NodeError::Refused(reason)) = reply else { panic!("{reply:?}") };
+        assert!(reason.contains("only an auditor"), "{reason}");
+    }
     let salvaged = cluster.json(&vault.line("salvage", "backup").split(' ').collect::<Vec<_>>());
     assert!(salvaged["chains"][0]["height"].as_u64() > Some(0), "{salvaged}");
     let missing = salvaged["missing"].to_string();
@@ -189,7 +214,7 @@ fn it_joins_a_running_cluster_and_answers_with_proofs_while_the_validators_are_s
     wait_until("it says why it waits", LIMIT, || {
         text(&cluster.run_raw(&["status"]).stdout).contains("chain 1 has not caught up at block")
     });
-    check_salvage(&cluster, &vault);
+    check_salvage(&cluster, &vault, &merchant);
     drop(observer);
     damage_and_cure(&cluster);
     cluster.start(&[]);

@@ -241,7 +241,7 @@ impl Server {
     fn chain(&self, chain: ChainId) -> Result<Arc<ChainHandle>, NodeError> {
         let handle = self.chains.get(chain).ok_or(NodeError::UnknownChain(chain))?;
         if handle.published.get().is_none() {
-            return Err(query::starting());
+            return Err(NodeError::starting());
         }
         Ok(handle)
     }

@@ -255,6 +255,14 @@ pub enum NodeError {
     RefusedFor(RefusalCause),
 }
 
+impl NodeError {
+    /// Callers compare errors with it, also those of released nodes. So its text must stay.
+    #[must_use]
+    pub fn starting() -> Self {
+        Self::Unavailable("the node is starting".to_owned())
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertifiedHeader {
     pub header: Header,

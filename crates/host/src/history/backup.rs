@@ -60,7 +60,7 @@ pub use replay::{verify, verify_from};
 pub use restore::{
     OldData, Restoration, Roots, restore, restore_from, restore_observer, restore_over,
 };
-pub use salvage::salvage;
+pub use salvage::{salvage, topology_of_survivors};
 pub use take::{forget, newer_topology, take};
 
 use crate::history::packs::PacksError;

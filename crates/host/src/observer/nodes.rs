@@ -38,6 +38,27 @@ pub struct Node {
     is_observer: bool,
 }
 
+/// Why a question has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum Failure {
+    #[error(transparent)]
+    Told(NodeError),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Failure {
+    pub fn other(reason: impl std::fmt::Display) -> Self {
+        Self::Other(reason.to_string())
+    }
+}
+
+impl From<Failure> for String {
+    fn from(failure: Failure) -> Self {
+        failure.to_string()
+    }
+}
+
 /// A replica's word about itself.
 #[derive(Debug, Clone, Copy)]
 pub struct NodeReport {
@@ -87,11 +108,6 @@ impl Node {
         Self { chain, link, is_observer }
     }
 
-    /// Whether a question has failed because the process does not have the chain.
-    pub fn is_unknown_chain(&self, reason: &str) -> bool {
-        reason == NodeError::UnknownChain(self.chain).to_string()
-    }
-
     pub async fn report(&self) -> Result<NodeReport, String> {
         let answer = self.poll(Query::Status).await?;
         let AnswerValue::Status(status) = answer.value else { return Err(WRONG_KIND.into()) };
@@ -115,11 +131,11 @@ impl Node {
         if !self.link.is_connected() {
             return Err(self.link.revoked().unwrap_or_else(|| "not connected".to_owned()));
         }
-        timeout(POLL_WAIT, self.query(query)).await.map_err(|_| "no answer in time")?
+        Ok(timeout(POLL_WAIT, self.query(query)).await.map_err(|_| "no answer in time")??)
     }
 
     /// From the replica's own state, however old that is.
-    pub async fn query(&self, query: Query) -> Result<Answer, String> {
+    pub async fn query(&self, query: Query) -> Result<Answer, Failure> {
         let (chain, at) = (self.chain, ReadPoint { after_barrier: false, align_ms: 0 });
         let request = match self.is_old() {
             true => NodeRequest::Query { chain, query },
@@ -127,36 +143,50 @@ impl Node {
         };
         match self.ask(&request).await? {
             NodeReply::Answer(answer) => Ok(*answer),
-            _ => Err(WRONG_KIND.into()),
+            _ => Err(Failure::other(WRONG_KIND)),
         }
     }
 
-    async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, String> {
+    /// Descending, and unchecked.
+    pub async fn blocks_from(
+        &self,
+        from: BlockHeight,
+        to: BlockHeight,
+    ) -> Result<Vec<ArchivedBlock>, Failure> {
+        match self.ask(&NodeRequest::Blocks { chain: self.chain, from, to }).await? {
+            NodeReply::Blocks(blocks) => Ok(blocks),
+            _ => Err(Failure::other(WRONG_KIND)),
+        }
+    }
+
+    async fn ask(&self, request: &NodeRequest) -> Result<NodeReply, Failure> {
         let request = match self.is_observer {
             true => tributary_wire::encode(&RouterRequest::Salvage(Box::new(request.clone()))),
             false => tributary_wire::encode(request),
         };
         let reply = match timeout(REPLY_WAIT, self.link.request(request))
             .await
-            .map_err(|_| "no answer in time")?
+            .map_err(|_| Failure::other("no answer in time"))?
         {
             Err(RequestError::Refused(why))
                 if self.is_observer && why.starts_with("malformed message") =>
             {
-                return Err("its program is too old, so stop it normally and upgrade it".into());
+                return Err(Failure::other(
+                    "its program is too old, so stop it normally and upgrade it",
+                ));
             }
-            reply => reply.map_err(|error| error.to_string())?,
+            reply => reply.map_err(Failure::other)?,
         };
         let reply = match self.is_observer {
-            true => match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
+            true => match tributary_wire::decode(&reply).map_err(Failure::other)? {
                 RouterReply::Salvage(reply) => *reply,
-                RouterReply::Error(error) => return Err(error.to_string()),
-                _ => return Err(WRONG_KIND.into()),
+                RouterReply::Error(error) => return Err(Failure::other(error)),
+                _ => return Err(Failure::other(WRONG_KIND)),
             },
-            false => tributary_wire::decode(&reply).map_err(|error| error.to_string())?,
+            false => tributary_wire::decode(&reply).map_err(Failure::other)?,
         };
         match reply {
-            NodeReply::Error(error) => Err(error.to_string()),
+            NodeReply::Error(error) => Err(Failure::Told(error)),
             reply => Ok(reply),
         }
     }
@@ -171,10 +201,6 @@ impl BlockSource for Node {
         &self,
         within: RangeInclusive<BlockHeight>,
     ) -> Result<Vec<ArchivedBlock>, String> {
-        let (to, from) = within.into_inner();
-        match self.ask(&NodeRequest::Blocks { chain: self.chain, from, to }).await? {
-            NodeReply::Blocks(blocks) => Ok(blocks),
-            _ => Err(WRONG_KIND.into()),
-        }
+        Ok(self.blocks_from(*within.end(), *within.start()).await?)
     }
 }

@@ -85,8 +85,7 @@ impl Server {
         let shared = &self.observed.0;
         let followed = |chain: ChainId| {
             let history = lock(&shared.history).clone();
-            let history =
-                history.ok_or_else(|| NodeError::Unavailable("it is starting".to_owned()))?;
+            let history = history.ok_or_else(NodeError::starting)?;
             let followed = history.chain(chain).ok_or(NodeError::UnknownChain(chain))?;
             match followed.has_alarm() {
                 true => Err(NodeError::Refused(format!("chain {chain} is stopped by an alarm"))),

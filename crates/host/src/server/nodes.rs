@@ -36,7 +36,8 @@ impl Server {
     }
 
     pub(super) fn epochs(&self, caller: &Identity, told: &Epochs) -> Result<NodeReply, NodeError> {
-        let own = NodeEpochs(self.chains.clone()).get().map_err(|Starting| query::starting())?;
+        let own =
+            NodeEpochs(self.chains.clone()).get().map_err(|Starting| NodeError::starting())?;
         let differs = own.as_ref().is_some_and(|own| !own.agree_with(told));
         self.generations.note_backup(&caller.name, differs);
         Ok(NodeReply::Epochs(own))

@@ -259,17 +259,13 @@ pub(super) fn wrong_reply_kind() -> NodeError {
     NodeError::Unavailable("the chain's reply is of the wrong kind".to_owned())
 }
 
-pub(super) fn starting() -> NodeError {
-    NodeError::Unavailable("the node is starting".to_owned())
-}
-
 fn committee(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {
-    let committee = chain.published.committee().ok_or_else(starting)?;
+    let committee = chain.published.committee().ok_or_else(NodeError::starting)?;
     Ok((status(chain)?.0, AnswerValue::Committee(Box::new((*committee).clone()))))
 }
 
 fn status(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {
-    let published = chain.published.get().ok_or_else(starting)?;
+    let published = chain.published.get().ok_or_else(NodeError::starting)?;
     let status = published.status;
     let value = AnswerValue::Status(ReplicaStatus {
         validator: chain.validator,

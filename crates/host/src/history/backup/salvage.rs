@@ -9,15 +9,18 @@ mod survivors;
 
 use std::cell::RefCell;
 
+use futures_util::future::join_all;
 use tributary_chain::Certificate;
+use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{Genesis, Ledger};
 use tributary_service::Topology;
+use tributary_transport::topology::newest;
 use tributary_transport::{Credentials, Trust};
 
 use self::survivors::Survivors;
 use super::replay::{cancelled, is_active, replay, state_at_tip};
 use super::source::ChainSource;
-use super::take::{Run, delete_written};
+use super::take::{Run, delete_written, with_nodes};
 use super::{Backup, BackupError, Manifest, Report, Start, Tip, all_chains, system, with_added};
 use crate::node::stop::Stop;
 use crate::signatures::SignaturePool;
@@ -56,6 +59,25 @@ pub fn salvage(
     let report = checked.inspect_err(|_| delete_written(backup, written))?;
     backup.put_manifest(&report.manifest)?;
     Ok(report)
+}
+
+/// The newest valid proof after `known` that any node has. It waits for each, because a single one may know
+/// it. Call it outside of a runtime.
+///
+/// # Errors
+/// [`BackupError::System`].
+pub fn topology_of_survivors(
+    genesis: &Genesis,
+    topology: &Topology,
+    credentials: &Credentials,
+    known: Option<&TopologyProof>,
+) -> Result<Option<TopologyProof>, BackupError> {
+    with_nodes(genesis, topology, credentials, async |nodes| {
+        let links = topology.nodes.iter().map(|it| nodes.links().to(&it.name, it.address));
+        let asked = links.map(|link| newest(vec![link], credentials.trust(), genesis, known));
+        let told = join_all(asked).await.into_iter().filter_map(|it| it.proof);
+        Ok(told.max_by_key(TopologyProof::version))
+    })
 }
 
 /// Writes all but the manifest.

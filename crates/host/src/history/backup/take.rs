@@ -119,7 +119,7 @@ pub fn forget(
     with_nodes(genesis, topology, credentials, async |nodes| Ok(nodes.forget_backup().await))
 }
 
-fn with_nodes<T>(
+pub(super) fn with_nodes<T>(
     genesis: &Genesis,
     topology: &Topology,
     credentials: &Credentials,

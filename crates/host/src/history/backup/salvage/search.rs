@@ -202,6 +202,9 @@ impl Search<'_, '_, '_> {
                 "{found} of {all} replicas had data, so later payments may be missing"
             ));
         }
+        for number in self.survivors.unasked(chain) {
+            parts.push(format!("Validator {number} was not asked, because its machine is unknown"));
+        }
         Ok(parts.join(". "))
     }
 }

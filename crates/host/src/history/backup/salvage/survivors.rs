@@ -12,16 +12,16 @@ use tributary_ledger::shape::AddedChain;
 use tributary_service::Topology;
 use tributary_transport::{Credentials, Endpoint, Expected, PeerLink, Role, RoleKind, Trust};
 use tributary_types::{BlockHeight, ChainId, Hash};
-use tributary_wire::node::ArchivedBlock;
+use tributary_wire::RefusalCause;
+use tributary_wire::node::{ArchivedBlock, NodeError};
 use tributary_wire::query::{AnswerValue, Query};
 
 use super::cut::below;
-use crate::history::archive::backfill::BlockSource as _;
 use crate::history::archive::verify::ChainRules;
 use crate::history::backup::nodes::rules;
 use crate::history::backup::take::Blocks;
 use crate::history::backup::{BackupError, Tip, invalid, system};
-use crate::observer::nodes::{Node, WRONG_KIND, majority};
+use crate::observer::nodes::{Failure, Node, WRONG_KIND, majority};
 use crate::server::access::hosts;
 
 /// How long a question that fails is repeated.
@@ -31,13 +31,14 @@ const START_WAIT: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Most blocks that are searched for a certificate.
 const UNSIGNED_BLOCKS_MAX: usize = 65_536;
+const NAME_IT: &str = "If a machine that was not asked has data, name it with `--survivor`";
 
 pub struct Survivors<'a> {
     topology: &'a Topology,
     /// At least one.
     callers: Vec<Caller<'a>>,
     chains: BTreeMap<ChainId, Vec<Survivor>>,
-    /// One sentence for each process that may have more than it gave.
+    /// One sentence for each process that may have more than it gave. The empty name is for unknown ones.
     pub warnings: BTreeMap<String, String>,
 }
 
@@ -53,6 +54,10 @@ pub struct Survivor {
     pub name: String,
     pub executed: BlockHeight,
     node: Node,
+    /// An observer's means nothing.
+    validator: u16,
+    /// The chain's validators at its height, with those that join.
+    validators: Vec<u16>,
     successions: Vec<Succession>,
     epochs: Epochs,
 }
@@ -142,6 +147,25 @@ impl<'a> Survivors<'a> {
         Some((found.count(), all.len())).filter(|(found, all)| *found < majority(*all))
     }
 
+    /// The validators of the latest known set for which no node is known. It warns of them, and of a
+    /// chain without survivors, whose set nobody tells.
+    pub fn unasked(&mut self, chain: ChainId) -> Vec<u16> {
+        let all = self.of(chain);
+        let nodes = || all.iter().filter(|it| self.topology.node(&it.name).is_some());
+        let latest = all.iter().max_by_key(|it| it.executed);
+        let mut unasked = latest.map(|it| it.validators.clone()).unwrap_or_default();
+        unasked.retain(|&number| {
+            self.topology.node_of(chain, number).is_none()
+                && nodes().all(|it| it.validator != number)
+        });
+        if all.is_empty() || !unasked.is_empty() {
+            let warning =
+                format!("the known topology may be outdated. {NAME_IT} before you restore");
+            self.warnings.insert(String::new(), warning);
+        }
+        unasked
+    }
+
     pub fn has_node(&self) -> bool {
         self.chains.values().flatten().any(|it| self.topology.node(&it.name).is_some())
     }
@@ -179,7 +203,7 @@ impl<'a> Survivors<'a> {
                 .values()
                 .map(String::as_str)
                 .chain(["none that was asked has a block"]);
-            BackupError::NoSurvivor(reasons.collect::<Vec<_>>().join("; "))
+            BackupError::NoSurvivor(format!("{}. {NAME_IT}", Vec::from_iter(reasons).join("; ")))
         })
     }
 }
@@ -212,7 +236,7 @@ impl Blocks for Survivors<'_> {
             for _ in 0..all.len() {
                 let checked = all[0].blocks(from, to).await.and_then(|blocks| {
                     let checked = rules.check(&blocks, top, from.get() - to.get() + 1);
-                    checked.map(|()| blocks).map_err(|forged| forged.to_string())
+                    checked.map(|()| blocks).map_err(Failure::other)
                 });
                 match checked {
                     Ok(blocks) => return Ok(blocks),
@@ -231,37 +255,52 @@ impl Blocks for Survivors<'_> {
 
 impl Survivor {
     /// `None` if the process has no block of the chain.
-    async fn find(name: &str, node: &Node) -> Result<Option<Self>, String> {
+    async fn find(name: &str, node: &Node) -> Result<Option<Self>, Failure> {
         let began = Instant::now();
-        let wait =
-            |reason: &str| if reason.contains("is starting") { START_WAIT } else { RETRY_WAIT };
+        let wait = |reason: &Failure| match reason {
+            Failure::Told(error) if *error == NodeError::starting() => START_WAIT,
+            _ => RETRY_WAIT,
+        };
         loop {
             match Self::ask(name, node.clone()).await {
-                Err(reason) if node.is_unknown_chain(&reason) => return Ok(None),
+                Err(Failure::Told(NodeError::UnknownChain(_))) => return Ok(None),
                 Err(reason) if began.elapsed() < wait(&reason) => sleep(RETRY_PAUSE).await,
                 found => return found,
             }
         }
     }
 
-    async fn ask(name: &str, node: Node) -> Result<Option<Self>, String> {
-        let executed = node.query(Query::Status).await?.height;
+    async fn ask(name: &str, node: Node) -> Result<Option<Self>, Failure> {
+        let answer = node.query(Query::Status).await?;
+        let AnswerValue::Status(status) = answer.value else {
+            return Err(Failure::other(WRONG_KIND));
+        };
+        let (executed, validator) = (answer.height, status.validator);
         if executed.get() == 0 {
             return Ok(None);
         }
-        let (successions, epochs) = match node.is_old() {
-            true => (Vec::new(), Epochs::default()),
+        let (validators, successions, epochs) = match node.is_old() {
+            true => (Vec::new(), Vec::new(), Epochs::default()),
             false => match (
                 node.query(Query::Validators).await?.value,
                 node.query(Query::Epochs).await?.value,
             ) {
                 (AnswerValue::Validators(view), AnswerValue::Epochs(it)) => {
-                    (view.validators.successions, it.epochs)
+                    let all = view.validators.all().collect();
+                    (all, view.validators.successions, it.epochs)
                 }
-                _ => return Err(WRONG_KIND.into()),
+                _ => return Err(Failure::other(WRONG_KIND)),
             },
         };
-        Ok(Some(Self { name: name.to_owned(), executed, node, successions, epochs }))
+        Ok(Some(Self {
+            name: name.to_owned(),
+            executed,
+            node,
+            validator,
+            validators,
+            successions,
+            epochs,
+        }))
     }
 
     /// At least one block, unchecked.
@@ -269,13 +308,17 @@ impl Survivor {
         &self,
         from: BlockHeight,
         to: BlockHeight,
-    ) -> Result<Vec<ArchivedBlock>, String> {
-        let blocks = match self.node.blocks(to..=from).await {
+    ) -> Result<Vec<ArchivedBlock>, Failure> {
+        let blocks = match self.node.blocks_from(from, to).await {
             // One damaged block fails the whole reply.
-            Err(_) if to < from => self.node.blocks(from..=from).await?,
+            Err(_) if to < from => self.node.blocks_from(from, from).await?,
             blocks => blocks?,
         };
-        if blocks.is_empty() { Err(format!("it lacks block {from}")) } else { Ok(blocks) }
+        if blocks.is_empty() {
+            Err(Failure::Other(format!("it lacks block {from}")))
+        } else {
+            Ok(blocks)
+        }
     }
 
     /// Its highest certified block above `floor`, up to `limit`.
@@ -289,7 +332,7 @@ impl Survivor {
         while height > floor && searched < UNSIGNED_BLOCKS_MAX {
             let blocks = match self.blocks(height, floor.next()).await {
                 Ok(blocks) => blocks,
-                Err(reason) if reason.contains("may not read") => {
+                Err(Failure::Told(NodeError::RefusedFor(RefusalCause::Denied(reason)))) => {
                     let reason = format!(
                         "{}: {reason}. Name a node of this chain with `--as-node`",
                         self.name
