@@ -66,7 +66,9 @@ pub enum MachinesCommand {
 
 pub async fn run(root: &Path, command: MachinesCommand, format: Format) -> Result<()> {
     let client = match &command {
-        MachinesCommand::SetAddress(it) if it.offline => return it.run_offline(root, format),
+        MachinesCommand::SetAddress(it) if it.offline || it.nat => {
+            return it.run_offline(root, format);
+        }
         MachinesCommand::SetAddress(it) => {
             it.connect(root).await.map_err(|error| it.advise(error))?
         }

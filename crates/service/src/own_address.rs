@@ -20,7 +20,7 @@ use crate::{Address, Topology};
 pub enum OwnAddressError {
     #[error(
         "this machine does not have {ip}, the address of {own}. If it has moved, run here: \
-         tributary machines set-address {machine} NEW_ADDRESS"
+         tributary machines set-address {machine} NEW_ADDRESS. Behind NAT, give its own address and add --nat"
     )]
     NotHere { own: String, machine: String, ip: IpAddr },
     #[error("{own} has moved to {ip}, and ends to start there")]

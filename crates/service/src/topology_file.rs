@@ -135,7 +135,7 @@ impl TopologyFile {
     fn read_local_addresses(&mut self) -> bool {
         let mut local = LocalAddresses::read(&self.path).unwrap_or_else(|error| {
             tracing::warn!("the last good addresses stay in use: {error}");
-            LocalAddresses { offline: self.local.offline.clone(), former: self.stored.former() }
+            LocalAddresses { former: self.stored.former(), ..self.local.clone() }
         });
         self.unstored_moves.follow_offline(&local.offline);
         local.add_former(self.unstored_moves.former.clone());

@@ -99,6 +99,7 @@ fn machines_come_and_go_under_load_and_nothing_is_lost() {
     machines.on("bravo").says("sudo tributary pay issuer bea 7.00", 0, "committed");
     let file = machines.on("charlie").run("cksum /etc/tributary/*.toml");
     machines.on("alpha").says("sudo tributary certificates issue auditor early --out early", 0, "");
+    machines.on("alpha").says("sudo tributary certificates issue auditor stale --out stale", 0, "");
     machines.on("alpha").says("sudo tributary backup new-key early.key", 0, "");
     let load = machines.on("alpha").start_job("load", LOAD);
 
@@ -114,6 +115,7 @@ fn machines_come_and_go_under_load_and_nothing_is_lost() {
     // This auditor's directory knows neither the new machines nor the new chain.
     let backup = "sudo tributary --cluster early backup create early-backup --key early.key";
     machines.on("alpha").says(backup, 0, "");
+    salvage_from_the_replacement(machines.on("alpha"));
     lose_a_router(machines, &read);
     lose_a_disk(machines);
     machines.on("alpha").says("sudo tributary machines remove golf", 0, "golf has left");
@@ -236,6 +238,17 @@ fn admit_an_institution(machines: &mut Machines) {
     machines.check();
 }
 
+/// The auditor knows only the founders. It learns of echo from the backup, or from one of echo's nodes.
+fn salvage_from_the_replacement(alpha: &mut Namespace) {
+    let salvage = "sudo tributary --cluster stale backup salvage --key early.key \
+        --without={alpha,charlie}-{shard,hf}";
+    alpha.says(&format!("{salvage} salvaged"), 1, "name it with `--survivor`");
+    for rest in ["early-backup", "salvaged --survivor echo-shard=10.20.2.10:7001"] {
+        let said = alpha.says(&format!("{salvage} {rest}"), 0, "1 of 3 replicas had data");
+        assert!(!said.contains(". 0 of ") && !said.contains("was not asked"), "{said}");
+    }
+}
+
 /// Of the routers that the gateway knew at its start, none is left.
 fn lose_a_router(machines: &mut Machines, read: &str) {
     machines.on("alpha").stop();
@@ -287,9 +300,11 @@ fn change_addresses(machines: &mut Machines) {
     }
     machines.on("charlie").says(START, 0, "");
     let alpha = machines.on("alpha");
+    alpha.wait_for("charlie answers", "curl --fail 10.20.3.11:8001/status");
     let said =
         alpha.says("sudo tributary status || true", 0, "addresses.toml on alpha has charlie");
     assert!(said.contains("tributary machines publish"), "{said}");
+    assert_eq!(said.matches("but the ledger has").count(), 1, "{said}");
     alpha.says("sudo tributary machines publish", 0, "10.20.3.11:7001");
     machines.check();
 
@@ -299,6 +314,12 @@ fn change_addresses(machines: &mut Machines) {
     machines.on("charlie").says(START, 0, "");
     let is_well = "tributary status > status.txt; ! grep -E 'the ledger has|is broken' status.txt";
     machines.on("alpha").wait_for("all find charlie", is_well);
+
+    let alpha = machines.on("alpha");
+    alpha.says(&(set("10.20.3.11") + " --offline"), 0, "");
+    alpha.says("sudo tributary machines publish", 0, "the ledger keeps 10.20.3.12");
+    assert!(machines.list().contains("10.20.3.12:7001"));
+    machines.on("alpha").says(&(set("10.20.3.12") + " --offline"), 0, "");
 
     // A process that runs ends, and systemd would start it again.
     machines.on("charlie").run("ip address add 10.20.3.13/16 dev eth0");

@@ -143,7 +143,7 @@ fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static s
     if !matches!(identity.role, Role::Merchant(_)) {
         files.push(("topology.toml", read(&layout.topology())?));
         let proof = StoredTopology::of(&layout.topology()).newest();
-        let LocalAddresses { offline, former } = LocalAddresses::read(&layout.topology())?;
+        let LocalAddresses { offline, former, .. } = LocalAddresses::read(&layout.topology())?;
         if !offline.is_empty() {
             files.push((OFFLINE_FILE, toml::to_string(&offline)?));
         }

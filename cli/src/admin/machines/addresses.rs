@@ -1,5 +1,6 @@
 //! Changes the addresses of machines: in the ledger, or without a quorum on this machine alone.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -41,6 +42,9 @@ pub struct SetAddress {
     /// Change it only for this machine, and ask no other. For a cluster without a quorum.
     #[arg(long)]
     pub offline: bool,
+    /// Reach it there from this machine, whatever the ledger says now or later. --offline ends that.
+    #[arg(long, conflicts_with = "offline")]
+    pub nat: bool,
     #[command(flatten)]
     dry_run: DryRun,
 }
@@ -66,7 +70,10 @@ impl SetAddress {
         if let Some((other, _)) = all.iter().find(|it| it.1 == address) {
             tell(&format!("warning: {other} is at {address} too."));
         }
-        if !self.dry_run.dry_run {
+        if self.nat && !self.dry_run.dry_run {
+            LocalAddresses::set_nat(&Layout::new(root).topology(), &self.wanted())?;
+            tell(&format!("This machine now looks for {machine} at {address}, also after a move."));
+        } else if !self.dry_run.dry_run {
             set_offline(root, &self.wanted())?;
             tell(&format!(
                 "This machine now looks for {machine} at {address}. If the ledger has another address, \
@@ -113,7 +120,8 @@ impl SetAddress {
         tell(&format!(
             "{machine} is now at {address}. Its processes move there once the machine has that address.\n\
              Update what does not follow the ledger: firewalls, Prometheus, clients with fixed routers, \
-             and the topology.toml of programs up to release 0.3."
+             and the topology.toml of programs up to release 0.3.\n\
+             On machines that must keep the old address, as behind NAT, set it with --nat."
         ));
         match overrides(root)?.iter().find(|it| machine_of_name(&it.process) == machine) {
             Some(found) if found.is_offline => set_offline(root, &self.wanted())?,
@@ -147,6 +155,7 @@ pub async fn publish(listing: &mut Listing<'_>, dry_run: DryRun) -> Result<Vec<L
     let mut wanted = LocalAddresses::read(&Layout::new(listing.root).topology())?.offline;
     wanted.retain(|machine, host| in_use.get(machine) == Some(&*host));
     let before = listing.present_with(&LocalAddresses::default()).await?;
+    drop_unconfirmed(listing.root, &mut wanted).await?;
     let error = match change(listing, &before, &wanted, dry_run).await {
         Err(error) if error.is::<NeedsResolution>() => error,
         result => return result,
@@ -165,6 +174,35 @@ pub async fn publish(listing: &mut Listing<'_>, dry_run: DryRun) -> Result<Vec<L
         tell("Your own machines' addresses are published. The other members can publish theirs.");
     }
     Err(error)
+}
+
+/// No file tells whether an offline address is newer than the ledger's. So it replaces that only if the
+/// machine answers there.
+async fn drop_unconfirmed(root: &Path, wanted: &mut Hosts) -> Result<()> {
+    let (mut silent, deadline) = (BTreeMap::new(), Instant::now() + FOLLOW_WAIT);
+    for it in overrides(root)?.into_iter().filter(|it| it.is_offline) {
+        silent.insert(machine_of_name(&it.process).to_owned(), it.ledger.host());
+    }
+    while !silent.is_empty() && Instant::now() < deadline {
+        let view = look_at_processes(root).await?;
+        // A hidden process does not count: a router may reach it at the ledger's address.
+        for it in
+            view.processes.iter().filter(|it| matches!(it.state, State::Ready | State::NotReady))
+        {
+            silent.remove(machine_of_name(&it.name));
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    for (machine, listed) in silent {
+        let Some(host) = wanted.remove(&machine) else { continue };
+        tell(&format!(
+            "warning: {machine} does not answer at {host}, so the ledger keeps {listed}.\n\
+             If the ledger is right, run: {} --offline\nOtherwise run: {}",
+            command(&machine, &listed),
+            command(&machine, &host)
+        ));
+    }
+    Ok(())
 }
 
 /// A process gives up an address of its file only if it sees the ledger leave it. So a machine that the

@@ -58,6 +58,7 @@ pub async fn amend(layout: &Layout, view: &ClusterView, findings: &mut Vec<Findi
     let ledger = Topology::<Address>::default().with_ledger(&proof.topology);
     let listed = processes(&ledger);
     let at_ledger = answering_at(&ledger, &overrides(layout.root())?, view).await;
+    let mut unpublished = Vec::new();
     for (subject, (text, group)) in contradictions(layout, view)? {
         let judged = group.iter().filter_map(|held| {
             let entry = listed.iter().find(|it| it.name == held.1.process)?;
@@ -77,7 +78,14 @@ pub async fn amend(layout: &Layout, view: &ClusterView, findings: &mut Vec<Findi
         let finding = match verdict {
             Verdict::Works => continue,
             Verdict::Silent => warning(""),
-            Verdict::Unpublished => warning("").with_command("tributary machines publish"),
+            Verdict::Unpublished => {
+                let is_elsewhere = group.iter().all(|it| it.0.is_some());
+                unpublished.push((
+                    holder.filter(|_| is_elsewhere).map(|it| it.name.clone()),
+                    text.clone(),
+                ));
+                continue;
+            }
             _ if found.local.port() != found.ledger.port() => warning(" Correct that entry."),
             Verdict::FileIsWrong => warning(" It answers at the ledger's address.")
                 .with_command(command(machine, &host) + " --offline"),
@@ -94,14 +102,26 @@ pub async fn amend(layout: &Layout, view: &ClusterView, findings: &mut Vec<Findi
         }
         findings.push(Finding { on: holder.map(|it| it.name.clone()), ..finding });
     }
+    findings.extend(of_unpublished(&unpublished));
     findings.extend(of_replacement(&listed, view));
     Ok(())
+}
+
+/// One finding for all, each given by its holder and sentence. This directory's come first.
+fn of_unpublished(all: &[(Option<String>, String)]) -> Option<Finding> {
+    let (on, mut text) = all.iter().min()?.clone();
+    if all.len() > 1 {
+        text = format!("{text} Further such entries, on any machine: {}.", all.len() - 1);
+    }
+    let finding = Finding::warning("address unpublished", text);
+    Some(Finding { on, ..finding.with_command("tributary machines publish") })
 }
 
 /// The overrides that do no harm, as behind NAT.
 pub fn notes(layout: &Layout, view: &ClusterView, findings: &[Finding]) -> Result<Vec<String>> {
     let mut all = contradictions(layout, view)?;
     all.retain(|subject, _| findings.iter().all(|it| it.subject != *subject));
+    all.retain(|_, (_, group)| group.iter().all(|it| !it.1.is_offline));
     Ok(all.into_values().map(|(text, _)| text).collect())
 }
 

@@ -115,7 +115,7 @@ fn choose(
 ) -> Vec<String> {
     let mut listed = local.merge(file.clone(), ledger).routers;
     listed.retain(|it| it.institution == own);
-    if listed.is_empty() || ledger.is_none() && local.offline.is_empty() {
+    if listed.is_empty() || ledger.is_none() && local.offline.is_empty() && local.nat.is_empty() {
         return written.to_vec();
     }
     let is_outdated = |address: Address| {

@@ -3,6 +3,7 @@
 //! The local address is that of `addresses.toml`, or else that of `topology.toml`. It overrides the
 //! ledger's, unless the ledger has moved the process away from exactly this address. Such former
 //! addresses are [stored](super::stored) beside the proof, because processes cannot write to `/etc`.
+//! An address of `nat.toml` overrides all these, and no move ends it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,8 @@ use crate::address::{Address, Host};
 
 /// Beside the topology file. `machines set-address --offline` writes it.
 pub const OFFLINE_FILE: &str = "addresses.toml";
+/// The same for `--nat`.
+pub const NAT_FILE: &str = "nat.toml";
 /// Most overrides that a process reports.
 pub const OVERRIDES_MAX: usize = 64;
 /// Beyond this, the oldest former addresses are forgotten.
@@ -32,6 +35,8 @@ pub type ProcessAddress = (String, Address);
 pub struct LocalAddresses {
     /// By machine.
     pub offline: BTreeMap<String, Host>,
+    /// By machine. They are never published.
+    pub nat: BTreeMap<String, Host>,
     /// Oldest first.
     pub former: Vec<ProcessAddress>,
 }
@@ -57,17 +62,11 @@ impl LocalAddresses {
     /// Missing files count as empty. Call it after reading the proof, which is written last.
     ///
     /// # Errors
-    /// [`TopologyError`] if `addresses.toml` is unreadable or malformed.
+    /// [`TopologyError`] if `addresses.toml` or `nat.toml` is unreadable or malformed.
     pub fn read(topology_file: &Path) -> Result<Self, TopologyError> {
-        let file = topology_file.with_file_name(OFFLINE_FILE);
-        let path = file.display().to_string();
-        let offline = match fs::read_to_string(&file) {
-            Ok(text) => toml::from_str(&text)
-                .map_err(|it| TopologyError::Malformed { path, reason: it.message().to_owned() })?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
-            Err(source) => return Err(TopologyError::Unreadable { path, source }),
-        };
-        Ok(Self { offline, former: StoredTopology::of(topology_file).former() })
+        let read = |name| read_hosts(&topology_file.with_file_name(name));
+        let former = StoredTopology::of(topology_file).former();
+        Ok(Self { offline: read(OFFLINE_FILE)?, nat: read(NAT_FILE)?, former })
     }
 
     /// Makes this machine look for these machines at these hosts, even if the ledger has left them.
@@ -78,17 +77,15 @@ impl LocalAddresses {
         topology_file: &Path,
         hosts: &BTreeMap<String, Host>,
     ) -> Result<(), StoreError> {
-        if hosts.is_empty() {
-            return Ok(());
-        }
-        let stored = StoredTopology::of(topology_file);
-        let (_locks, path) = (stored.lock_all()?, topology_file.with_file_name(OFFLINE_FILE));
-        let mut all =
-            Self::read(topology_file).map_err(io::Error::other).map_err(at(&path))?.offline;
-        all.extend(hosts.clone());
-        stored.forget_former(|it| is_among(it, hosts))?;
-        let text = toml::to_string(&all).map_err(io::Error::other).map_err(at(&path))?;
-        tributary_files::replace(&path, text, PUBLIC_MODE).map_err(at(&path))
+        write_hosts(topology_file, hosts, [OFFLINE_FILE, NAT_FILE])
+    }
+
+    /// The same whatever the ledger does later, until [`LocalAddresses::set_offline`] names the machine.
+    ///
+    /// # Errors
+    /// [`StoreError::Io`].
+    pub fn set_nat(topology_file: &Path, hosts: &BTreeMap<String, Host>) -> Result<(), StoreError> {
+        write_hosts(topology_file, hosts, [NAT_FILE, OFFLINE_FILE])
     }
 
     /// Joins a topology file with the ledger's topology, and chooses each address.
@@ -108,6 +105,9 @@ impl LocalAddresses {
             {
                 *address = listed;
             }
+            if let Some(host) = self.nat.get(machine_of_name(name)) {
+                *address = host.with_port(address.port());
+            }
         });
         merged
     }
@@ -123,10 +123,12 @@ impl LocalAddresses {
         let mut all: Vec<Override> = Vec::new();
         for_each_address(&mut merged.clone(), Some(ledger), |name, local, listed| {
             let Some(ledger) = listed.filter(|it| *it != *local) else { return };
-            let is_offline =
-                self.offline.contains_key(machine_of_name(name)) && local.host() != ledger.host();
+            let [is_offline, is_nat] = [&self.offline, &self.nat].map(|hosts| {
+                hosts.contains_key(machine_of_name(name)) && local.host() != ledger.host()
+            });
             let file = match is_offline {
                 true => topology_file.with_file_name(OFFLINE_FILE),
+                false if is_nat => topology_file.with_file_name(NAT_FILE),
                 false => topology_file.to_owned(),
             };
             let (process, local) = (name.to_owned(), local.clone());
@@ -142,7 +144,7 @@ impl LocalAddresses {
     }
 
     /// A first proof shows no move: an address that differs from it may be meant, as behind NAT.
-    pub(crate) fn note(&mut self, old: Option<&TopologyProof>, new: &TopologyProof) {
+    pub fn note(&mut self, old: Option<&TopologyProof>, new: &TopologyProof) {
         if let Some(old) = old.filter(|old| old.version() < new.version()) {
             self.note_moves(&old.topology, &new.topology, old.epoch_ms != new.epoch_ms);
         }
@@ -174,6 +176,44 @@ impl LocalAddresses {
         }
         self.former.drain(..self.former.len().saturating_sub(FORMER_MAX));
     }
+}
+
+fn read_hosts(file: &Path) -> Result<BTreeMap<String, Host>, TopologyError> {
+    let path = file.display().to_string();
+    match fs::read_to_string(file) {
+        Ok(text) => toml::from_str(&text)
+            .map_err(|it| TopologyError::Malformed { path, reason: it.message().to_owned() }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
+        Err(source) => Err(TopologyError::Unreadable { path, source }),
+    }
+}
+
+/// Puts the machines into one file, and takes them out of the other.
+fn write_hosts(
+    topology_file: &Path,
+    hosts: &BTreeMap<String, Host>,
+    [into, other]: [&str; 2],
+) -> Result<(), StoreError> {
+    if hosts.is_empty() {
+        return Ok(());
+    }
+    let stored = StoredTopology::of(topology_file);
+    let _locks = stored.lock_all()?;
+    for name in [into, other] {
+        let path = topology_file.with_file_name(name);
+        let before = read_hosts(&path).map_err(io::Error::other).map_err(at(&path))?;
+        let mut all = before.clone();
+        all.retain(|machine, _| !hosts.contains_key(machine));
+        if name == into {
+            all.extend(hosts.clone());
+            stored.forget_former(|it| is_among(it, hosts))?;
+        }
+        if all != before {
+            let text = toml::to_string(&all).map_err(io::Error::other).map_err(at(&path))?;
+            tributary_files::replace(&path, text, PUBLIC_MODE).map_err(at(&path))?;
+        }
+    }
+    Ok(())
 }
 
 fn is_among((name, address): &ProcessAddress, hosts: &BTreeMap<String, Host>) -> bool {
@@ -235,6 +275,9 @@ pub(crate) mod tests {
             ("a", "move:b", "b", None),
             ("nat", "move:b", "nat", Some("topology.toml")),
             ("a", "move:b move:a", "a", None),
+            ("a", "nat:a move:b restore:a move:c", "a", Some(NAT_FILE)),
+            ("a", "move:b offline:a nat:a", "a", Some(NAT_FILE)),
+            ("a", "nat:a move:b offline:b", "b", None),
             ("a", "offline:b", "b", Some(OFFLINE_FILE)),
             ("nat", "offline:b move:b move:c", "c", None),
             ("a", "move:b offline:a", "a", Some(OFFLINE_FILE)),
@@ -243,9 +286,11 @@ pub(crate) mod tests {
             let folder = tempfile::tempdir().unwrap();
             let (path, mut now) = (folder.path().join("topology.toml"), ledger("a"));
             for (step, host) in steps.split(' ').map(|it| it.split_once(':').unwrap()) {
+                let hosts = [("bravo".to_owned(), Host::parse(host).unwrap())].into();
                 if step == "offline" {
-                    let hosts = [("bravo".to_owned(), Host::parse(host).unwrap())].into();
                     LocalAddresses::set_offline(&path, &hosts).unwrap();
+                } else if step == "nat" {
+                    LocalAddresses::set_nat(&path, &hosts).unwrap();
                 } else {
                     let mut local = LocalAddresses::read(&path).unwrap();
                     local.note_moves(&now, &ledger(host), step == "restore");

@@ -17,7 +17,7 @@ use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::{Genesis, ProofError};
 use tributary_types::Domain;
 
-use super::addresses::{LocalAddresses, OFFLINE_FILE, ProcessAddress};
+use super::addresses::{LocalAddresses, NAT_FILE, OFFLINE_FILE, ProcessAddress};
 
 /// The package's topology file, and the state directory of its systemd unit.
 const INSTALLED: (&str, &str) = ("/etc/tributary/topology.toml", "/var/lib/tributary");
@@ -77,7 +77,10 @@ impl StoredTopology {
         let stamp =
             |path| fs::metadata(path).ok().map(|it| (it.ino(), it.mtime(), it.mtime_nsec()));
         let files = self.paths().flat_map(|it| [it.clone(), former_beside(it)]);
-        files.chain([self.beside.with_file_name(OFFLINE_FILE)]).map(stamp).collect()
+        files
+            .chain([OFFLINE_FILE, NAT_FILE].map(|it| self.beside.with_file_name(it)))
+            .map(stamp)
+            .collect()
     }
 
     /// The former addresses of both places.
