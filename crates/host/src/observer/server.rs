@@ -74,6 +74,8 @@ impl Server {
             | RouterRequest::PayWithTerms { .. }
             | RouterRequest::Operate(_)
             | RouterRequest::Message(_)
+            | RouterRequest::GatewayRuns { .. }
+            | RouterRequest::ForgetGateways
             | RouterRequest::Forward(_) => {
                 return Err(RouterError::RefusedFor(RefusalCause::Denied(ONLY_READS.to_owned())));
             }

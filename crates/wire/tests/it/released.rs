@@ -142,6 +142,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("Action", "clear", "only under rules 8; released programs are refused its proof"),
     ("Query", "Clearing", NEW_REQUEST),
     ("AnswerValue", "Clearing", NEW_REPLY),
+    ("ClearingQuery", "IsHoldPaused", "a new request: if it is refused, no pause is predicted"),
+    ("ClearingAnswer", "IsHoldPaused", NEW_REPLY),
     ("Query", "ProveClearing", NEW_REQUEST),
     ("AnswerValue", "ClearingProof", NEW_REPLY),
     ("OutcomeCode", "no_headroom", "no read has it; a released submitter gets `limit_reached`"),
