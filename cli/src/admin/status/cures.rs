@@ -2,8 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use tributary_host::observer::set_aside_command;
+use tributary_observer::ObserverConfig;
 use tributary_reports::status::findings::{Cure, Finding, Level, TOO_SLOW};
 use tributary_reports::status::view::ClusterView;
+use tributary_service::data_dir::replacement_command;
+use tributary_service::settings::load_from;
 
 use super::machine::{self, Own, RECENT_LINES, Setting, real_path};
 use crate::cluster::layout::Layout;
@@ -49,6 +53,12 @@ async fn complete_own(layout: &Layout, finding: &mut Finding, own: &Own, setting
         && let Some(words) = machine::last_words(layout, own).await
     {
         finding.text = format!("{} {words}", finding.text);
+        if let Some(command) = named_in(&words, own) {
+            // An option of the `sudo` that goes before it.
+            let user = if matches!(setting, Setting::Systemd) { "-u tributary " } else { "" };
+            (finding.cure, finding.command) = (None, Some(format!("{user}{command}")));
+            return;
+        }
         // One more restart cures no full disk.
         if !matches!(setting, Setting::Local(whole) if !is_supervised(whole)) {
             finding.cure = Some(Cure::ReadLog);
@@ -60,6 +70,17 @@ async fn complete_own(layout: &Layout, finding: &mut Finding, own: &Own, setting
         (None, Cure::Restart) => finding.text += " Restart it, or read its log.",
         (None, _) => {}
     }
+}
+
+/// The cure that a process has named as it ended. It is made anew, because a log can quote the network.
+fn named_in(words: &str, own: &Own) -> Option<String> {
+    let command = match own.role {
+        "observer" => {
+            set_aside_command(&load_from::<ObserverConfig>(&own.config, [], &[]).ok()?.data_dir)
+        }
+        role => replacement_command(role, &own.config),
+    };
+    words.contains(&format!("`{command}`")).then_some(command)
 }
 
 fn line(cure: Cure, own: &Own, setting: &Setting) -> Option<String> {
@@ -141,6 +162,9 @@ mod tests {
             expected
         );
         let own = machine::processes(&layout).remove(0);
+        let cure = replacement_command(own.role, &own.config);
+        assert_eq!(named_in(&format!("run `{cure}`"), &own), Some(cure));
+        assert_eq!(named_in("run `date`", &own), None);
         let restart = |setting: Setting| line(Cure::Restart, &own, &setting).unwrap();
         assert_eq!(restart(Setting::Systemd), "systemctl restart tributary@shard-node");
         assert_eq!(restart(Setting::Local(layout)), "tributary cluster up");

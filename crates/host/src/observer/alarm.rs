@@ -63,11 +63,22 @@ impl Alarm {
     }
 
     /// Sets aside the alarm of an older program that only lacked the rules. Its block is then executed.
-    pub fn load(data_dir: &Path, chain: ChainId) -> Result<Option<Self>, ObserverError> {
+    /// A damaged file still is an alarm.
+    pub fn saved_sentence(
+        data_dir: &Path,
+        chain: ChainId,
+    ) -> Result<Option<String>, ObserverError> {
         let path = path(data_dir, chain);
         let Some(text) = read_if_present(&path)? else { return Ok(None) };
-        let alarm: Self = serde_json::from_slice(text.as_bytes()).map_err(at(&path))?;
-        let Some(version) = lacked_rules(&alarm.reason) else { return Ok(Some(alarm)) };
+        let alarm: Self = match serde_json::from_slice(text.as_bytes()) {
+            Ok(alarm) => alarm,
+            Err(error) => {
+                return Ok(Some(format!("the evidence in {} is damaged: {error}", path.display())));
+            }
+        };
+        let Some(version) = lacked_rules(&alarm.reason) else {
+            return Ok(Some(alarm.sentence(data_dir)));
+        };
         let aside = data_dir.join(format!("alarm-chain-{chain}-before-rules-{version}.json"));
         tracing::warn!("an older program's alarm about newer rules moves to {}", aside.display());
         tributary_files::rename(&path, &aside).map_err(at(&aside))?;
