@@ -127,6 +127,15 @@ impl Core {
         self.is_grants_only(proxy) && !self.floats.get().grant(proxy.id).is_some_and(covers)
     }
 
+    /// Whether the proxy awaits or keeps a grant for another order, which no claim displaces.
+    pub(crate) fn serves_other(&self, proxy: &Proxy, amount: Amount, on_credit: bool) -> bool {
+        self.floats.get().grant(proxy.id).is_some_and(|it| {
+            (it.claimed, it.on_credit) != (amount, on_credit)
+                && (it.until.is_none() || it.kept == it.claimed)
+                && (it.on_credit || self.is_grants_only(proxy))
+        })
+    }
+
     /// Whether a recent claim has shown that the merchant cannot pay this amount.
     pub(crate) fn is_exhausted(&self, account: AccountId, amount: Amount, on_credit: bool) -> bool {
         let Some(grant) = self.floats.get().grant(account) else { return false };

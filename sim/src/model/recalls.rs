@@ -262,6 +262,14 @@ impl Chain {
         self.is_grants_only(id) && grant.map_or(0, |it| it.kept) < amount
     }
 
+    /// Whether a different claim is open or unspent, and cannot be displaced.
+    pub(super) fn is_taken(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
+        let grant = self.floats.grants.get(&id);
+        let firm = grant.filter(|it| it.on_credit || self.is_grants_only(id));
+        let unspent = firm.filter(|it| it.until.is_none() || it.kept == it.claimed);
+        unspent.is_some_and(|it| it.claimed != amount || it.on_credit != on_credit)
+    }
+
     /// Whether the last answer shows that this claim would fail.
     pub(super) fn is_exhausted(&self, id: AccountId, amount: u128, on_credit: bool) -> bool {
         let grant = self

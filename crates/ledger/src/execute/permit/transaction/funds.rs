@@ -205,7 +205,8 @@ impl TransactionPermit {
         Ok(())
     }
 
-    /// Every proxy that has too little claims its money, so that a repetition succeeds.
+    /// Every proxy that has too little claims its money, so that a repetition succeeds. While one serves
+    /// another order, the rest claim nothing. Else two orders could each keep a grant that the other needs.
     ///
     /// # Errors
     /// `float_too_low`, with the first merchant whose last claim was granted too little, if any.
@@ -215,7 +216,7 @@ impl TransactionPermit {
         user: &mut UserChain,
         core: &mut Core,
     ) -> Result<(), Refusal> {
-        let (mut is_short, mut exhausted) = (false, None::<&Purse>);
+        let (mut short, mut exhausted) = (Vec::new(), None::<&Purse>);
         for purse in self.purses.iter().filter(|it| it.from_float > 0) {
             let (number, need) = (purse.row.number(), Amount::new(purse.from_float));
             let (proxy, on_credit) = (user.proxies.row(number), purse.on_credit);
@@ -224,12 +225,22 @@ impl TransactionPermit {
                 if exhausted.is_none() && core.is_exhausted(purse.id, need, on_credit) {
                     exhausted = Some(purse);
                 }
-                user.claim(core, (number, need), on_credit);
-                is_short = true;
+                short.push(((number, need), on_credit, core.serves_other(proxy, need, on_credit)));
+            }
+        }
+        let must_wait = short.iter().any(|&(.., serves_other)| serves_other);
+        for &(wanted, on_credit, serves_other) in &short {
+            // One that serves another order only asks for its float.
+            if serves_other || !must_wait {
+                user.claim(core, wanted, on_credit);
             }
         }
         exhausted.map_or(Ok(()), |it| it.check_borrower(it.on_credit))?;
         let detail = Amount::new(exhausted.map_or(0, |it| it.id.get()));
-        if is_short { Err(Refusal { code: OutcomeCode::FloatTooLow, detail }) } else { Ok(()) }
+        if short.is_empty() {
+            Ok(())
+        } else {
+            Err(Refusal { code: OutcomeCode::FloatTooLow, detail })
+        }
     }
 }

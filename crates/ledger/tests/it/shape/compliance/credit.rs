@@ -279,3 +279,17 @@ fn a_smaller_order_leaves_a_loan_to_its_order_and_claims_right_after_it() {
     assert_eq!(requested(&it).map(|it| it.get()), Some(5));
     assert_eq!((it.transact(ann, &[on_credit(dan, ann, 5)]), it.owes(dan)), (Committed, 85));
 }
+
+#[test]
+fn two_orders_never_keep_one_each_of_the_grants_that_both_need() {
+    let (mut it, [ann, dan, _, fund]) = platform();
+    it.world.fund_merchant(dan, 150);
+    let alone = [on_credit(fund, ann, 5)];
+    let both = |minor| [on_credit(dan, ann, 10 * minor), on_credit(fund, ann, minor)];
+    let first = [transaction(ann, &alone), transaction(ann, &both(8))];
+    assert_eq!(it.world.transact_all(ONE, &first), [FloatTooLow; 2]);
+    assert!(it.world.ledger(ONE).proxy(&dan).unwrap().requested.is_none());
+    assert_eq!(it.transact(ann, &alone), Committed);
+    assert_eq!([7, 8].map(|minor| it.transact(ann, &both(minor))), [Committed; 2]);
+    assert_eq!(it.at_rest([dan, fund]), [0, 9_980]);
+}
