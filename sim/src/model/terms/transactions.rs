@@ -60,8 +60,10 @@ impl Chain {
         unheld.iter().try_for_each(|leg| self.check_turn(leg))?;
         self.check_held_legs(signed, legs)?;
         let sums = self.sums_after_reversal(terms, legs)?;
-        for (leg, _) in legs {
-            self.parties_with(leg, charged_back(leg))?;
+        for (leg, funding) in legs {
+            let is_escrow = |id| self.terms.holds[&(leg.debit, id)].escrow.is_some();
+            let is_spared = matches!(*funding, Funding::Hold(id) if is_escrow(id));
+            self.parties_with(leg, if is_spared { Some(leg.debit) } else { charged_back(leg) })?;
         }
         for leg in &unheld {
             // A joint signature is that of the record's payer alone.

@@ -192,10 +192,6 @@ impl TransactionPermit {
         if let Form::Split = form {
             let payer = Purse::find(chain, core, legs[0].debit, context.row_hints.debit);
             self.purses.push(payer.ok_or(OutcomeCode::UnknownDebitAccount)?);
-            // A freeze would give the payer's institution a veto against the keys of an escrow.
-            if hold.is_some_and(|it| core.escrow_of(it).is_some()) {
-                self.purses[0].party = self.purses[0].party.unfrozen();
-            }
         }
         for (place, leg) in legs.iter().enumerate() {
             let funding = match form {
@@ -280,7 +276,12 @@ impl TransactionPermit {
         if leg.kind == PaymentKind::Redeem {
             self.purses[payer].party = self.purses[payer].party.unfrozen();
         }
-        core.check_parties(leg, Some(self.purses[payer].party), Some(self.purses[payee].party))?;
+        let mut party = self.purses[payer].party;
+        // A freeze would give the payer's institution a veto against the keys of an escrow.
+        if matches!(funding, Some(Funding::Hold(id)) if core.is_escrow(leg.debit, id)) {
+            party = party.unfrozen();
+        }
+        core.check_parties(leg, Some(party), Some(self.purses[payee].party))?;
         Ok(Posting { payment: *leg, payer, payee, funding })
     }
 

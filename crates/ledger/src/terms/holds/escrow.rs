@@ -70,6 +70,11 @@ impl Core {
         if escrows.len() == 0 { None } else { escrows.get(hold.key()).map(|row| &row.escrow) }
     }
 
+    pub(crate) fn is_escrow(&self, payer: AccountId, hold: PaymentId) -> bool {
+        let escrows = &self.terms.holds.escrows;
+        escrows.len() > 0 && escrows.get((payer.get(), hold.get())).is_some()
+    }
+
     pub(super) fn check_new_escrow(
         &self,
         payer: AccountId,

@@ -43,9 +43,14 @@ impl Prediction {
         }
         found.ruling.approvals = distinct(found.ruling.approvals.into_iter());
         let holds = distinct(held.iter().map(|it| it.0));
+        let mut escrowed = Vec::new();
         for hold in holds {
             let legs: Vec<_> = held.iter().filter(|it| it.0 == hold).map(|it| it.1).collect();
+            let known = found.escrows.len();
             Box::pin(found.check_hold(client, request, hold, &legs, checks)).await?;
+            if found.escrows.len() > known {
+                escrowed.extend(legs);
+            }
             if checks.accounts && found.refusal.is_none() {
                 found.refusal = refusal_of_pause(client, hold).await?;
             }
@@ -56,7 +61,8 @@ impl Prediction {
         let payees = distinct(unheld.iter().map(|it| it.credit));
         Box::pin(found.check_policies(client, request, &charged, &payees, checks)).await?;
         if found.refusal.is_none() {
-            found.refusal = Box::pin(refusal_of_legs(client, request, &all, checks)).await?;
+            found.refusal =
+                Box::pin(refusal_of_legs(client, request, &all, &escrowed, checks)).await?;
         }
         if let (None, Some((code, rule))) = (found.refusal, found.policy_refusal) {
             (found.refusal, found.rule) = (Some(code), rule);
@@ -73,6 +79,7 @@ async fn refusal_of_legs(
     client: &Client,
     request: &Request,
     legs: &[Payment],
+    escrowed: &[Payment],
     checks: Checks,
 ) -> Result<Option<OutcomeCode>, AskError> {
     if let Some(reversal) = request.terms().purpose.reversal() {
@@ -87,8 +94,10 @@ async fn refusal_of_legs(
         }
     }
     for some in legs.chunks(LEG_READS_MAX) {
-        let reads: Vec<_> =
-            some.iter().map(|leg| refusal_of_parties(client, leg, checks)).collect();
+        let reads: Vec<_> = some
+            .iter()
+            .map(|leg| refusal_of_parties(client, leg, escrowed.contains(leg), checks))
+            .collect();
         if let Some(code) = try_join_all(reads).await?.into_iter().flatten().next() {
             return Ok(Some(code));
         }
@@ -99,10 +108,11 @@ async fn refusal_of_legs(
 async fn refusal_of_parties(
     client: &Client,
     leg: &Payment,
+    is_escrowed: bool,
     checks: Checks,
 ) -> Result<Option<OutcomeCode>, AskError> {
-    let is_chargeback = leg.kind == PaymentKind::Redeem;
-    Ok(match Box::pin(refusal_of_accounts(client, from_ref(leg), is_chargeback)).await? {
+    let passes_freeze = is_escrowed || leg.kind == PaymentKind::Redeem;
+    Ok(match Box::pin(refusal_of_accounts(client, from_ref(leg), passes_freeze)).await? {
         None => refusal_of_orders(&restrictions(client, leg.debit, from_ref(leg), checks).await?),
         found => found,
     })

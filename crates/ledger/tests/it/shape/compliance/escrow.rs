@@ -147,6 +147,12 @@ fn a_court_stops_the_capture_of_an_escrow_but_a_freeze_does_not() {
     it.world.set_account(ONE, it.ann, AccountStatus::Frozen);
     assert_eq!(decide(&mut it, OTHER, 10, capture(&plain, "a")), DebitAccountFrozen);
     assert_eq!(decide(&mut it, OTHER, 10, capture(&held, "b")), Committed);
+    for (second, key, code) in [(&plain, "e", DebitAccountFrozen), (&held, "f", Committed)] {
+        let legs = [&held, second].map(|hold| from_hold(hold, it.cafe, 10));
+        let (payment, Terms { purpose, .. }) = it.world.request(transaction(it.ann, &legs));
+        let terms = sign(&it, OTHER, &payment, Terms { purpose, ..capture(&held, key) }, &[1, 2]);
+        assert_eq!(it.world.send_as(OTHER, ONE, &payment, &Some(terms)).code, code);
+    }
     assert_eq!(it.order("a", it.ann, Measure::Block), Committed);
     assert_eq!(decide(&mut it, OTHER, 10, capture(&held, "c")), DebitAccountFrozen);
     assert_eq!(decide(&mut it, OTHER, 100, void(&held, "d")), Voided);
