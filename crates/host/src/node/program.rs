@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::{Args as _, Command, FromArgMatches as _};
 use tributary_service::args::{exit, quoted};
 use tributary_service::data_dir::{self, DataDirError, Origin};
+use tributary_service::keys::without_pin;
 use tributary_service::topology::NodeRole;
 use tributary_service::{ServiceArgs, own_address, runtime, settings, telemetry, wall_clock};
 use tributary_transport::topology::ask_once;
@@ -48,7 +49,7 @@ pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
         Some(StartError::DataDir(DataDirError::Missing(_))) => {
             let ServiceArgs { config, set, .. } = &arguments.service;
             let mut command = data_dir::replacement_command(&name, config);
-            command.extend(set.iter().map(|it| format!(" --set {}", quoted(it))));
+            command.extend(set.iter().map(|it| format!(" --set {}", quoted(without_pin(it)))));
             format!(
                 "{error} If the disk is lost, run `{command}` as the node's user. Only a node that \
                  has never run takes `new` instead"
