@@ -50,7 +50,9 @@ fn check_data(checked: &Checked, storage: &Storage) -> Result<bool, StartError> 
                 let below = BlockHeight::new(header.height.get().saturating_sub(1));
                 match storage.blocks.header(chain, below)? {
                     Some(parent) if parent.hash(&cluster.hash) == header.parent => {}
-                    None if header.validator_set != validators.hash() => continue,
+                    None if below.get() > 0 && header.validator_set != validators.hash() => {
+                        continue;
+                    }
                     _ => return Err(StartError::OtherGenesis { chain, cluster: cluster.hash }),
                 }
             }
