@@ -83,8 +83,8 @@ pub fn page(
 
 /// Released programs add up captures and refunds by their links. Without these, a spent hold would seem to expire.
 fn add_older_links(block: &Block, entries: &[HistoryEntry], links: &mut OlderLinks) {
-    let mut exact = entries.iter().filter_map(|it| it.receipt.link());
-    if !exact.any(|it| matches!(it, Link::PartOf(_) | Link::ReversalIn(_))) {
+    let mut receipts = entries.iter().map(|it| &it.receipt);
+    if !receipts.any(|it| it.is_held_leg() || matches!(it.link(), Some(Link::ReversalIn(_)))) {
         return;
     }
     let booked = block.outcomes.transactions(&block.header, &block.body);

@@ -217,7 +217,9 @@ mod tests {
             .map(|funding| TransactionLeg { label, payer, payee, amount, funding });
         let terms = TransactionTerms { account: payer, legs: legs.to_vec(), reversal: None };
         let part = Receipt::refused(OutcomeCode::Committed, Link::PartOf(id(1)).to_detail());
-        let paid = terms.payments(id(1), asset, reference).into_iter().map(|it| (it, part));
+        let of_hold = Receipt { detail: Link::held_leg_detail(id(1)), ..part };
+        let receipts = [part, of_hold, of_hold];
+        let paid = terms.payments(id(1), asset, reference).into_iter().zip(receipts);
         let (submitted, late) = paid.partition(|it| it.0.id == id(1));
         let stored = stored_block_of(1, 1, submitted, late);
         let blocks = with_purposes(stored, vec![Purpose::Transaction(Box::new(terms))]);
@@ -232,7 +234,8 @@ mod tests {
             let today = events::page(&blocks, of, from, FIRST, limit, window, &|| true).unwrap();
             let (node, router) = replies(today.clone());
             let AnswerValue::EventsWithOlderLinks(mut page, links) = today else { panic!("plain") };
-            assert!(links.len() == limit - 1 && page.entries.iter().all(|it| it.receipt == part));
+            assert_eq!(links.len(), limit - 1);
+            assert!(page.entries.iter().zip(receipts).all(|(it, exact)| it.receipt == exact));
             for held in &mut page.entries[1..] {
                 held.receipt.detail = Link::CaptureOf(id(9)).to_detail();
             }
