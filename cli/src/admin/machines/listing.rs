@@ -91,7 +91,10 @@ impl<'a> Listing<'a> {
     /// The processes as the ledger should list them now: with those that only the local file has, with the
     /// validators that were ordered, and without those that have left.
     pub async fn present(&self) -> Result<Vec<ListedProcess>> {
-        self.present_with(&LocalAddresses::read(&Layout::new(self.root).topology())?).await
+        let mut local = LocalAddresses::read(&Layout::new(self.root).topology())?;
+        // Other machines do not reach these addresses.
+        local.nat.clear();
+        self.present_with(&local).await
     }
 
     /// `local` counts only for the processes that the ledger lacks.
