@@ -10,7 +10,7 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
-use tributary_chain::trust::NAME_BYTES_MAX;
+use tributary_chain::trust::{NAME_BYTES_MAX, PeerName};
 use tributary_files::PUBLIC_MODE;
 use tributary_types::millis;
 
@@ -75,7 +75,12 @@ impl Gateways {
             }
             String::new()
         });
-        stored.lines().for_each(|name| self.note(name, false));
+        for line in stored.lines().take(GATEWAYS_MAX) {
+            match line.parse::<PeerName>() {
+                Ok(_) => self.note(line, false),
+                Err(_) => tracing::warn!("a damaged line of {} is dropped", path.display()),
+            }
+        }
         let mut changes = self.0.subscribe();
         changes.mark_changed();
         while changes.changed().await.is_ok() {
