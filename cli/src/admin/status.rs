@@ -109,6 +109,9 @@ pub async fn examine(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
     }
     let mut findings = [findings::of(&view, wall_clock()), of_front_end].concat();
     gateway::amend(layout, of_gateway, &mut findings);
+    if view.chains.iter().any(|it| !it.is_spare && findings::is_lost(&view, it)) {
+        gateway::withhold_cures(&mut findings);
+    }
     if view.institutions.is_empty() && findings.iter().all(|it| it.level != Level::Error) {
         findings.extend(Box::pin(front_end::silence(layout)).await);
     }

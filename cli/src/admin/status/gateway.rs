@@ -51,9 +51,30 @@ pub fn amend(layout: &Layout, own: Vec<Finding>, findings: &mut Vec<Finding>) {
     findings.extend(own);
 }
 
+/// Around a restore, no gateway on any machine may be started.
+pub fn withhold_cures(findings: &mut [Finding]) {
+    let of_gateways = findings.iter_mut().filter(|it| it.subject.starts_with("state gateway"));
+    of_gateways.for_each(|it| it.cure = None);
+}
+
 pub async fn forget(layout: &Layout) -> Result<()> {
     let client = crate::connect::connect(layout.root()).await?.with_deadline(ANSWER_WAIT);
     let problems = client.admin().forget_gateways().await;
     anyhow::ensure!(problems.is_empty(), "{}", problems.join("; "));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_reports::status::findings::Cure;
+
+    use super::*;
+
+    #[test]
+    fn the_cure_is_withheld_for_the_gateways_of_other_machines_too() {
+        let mut all = ["state gateway", "state gateway 1 b-gateway", "state b-shard"]
+            .map(|subject| Finding::warning(subject, String::new()).with_cure(Cure::Restart));
+        withhold_cures(&mut all);
+        assert_eq!(all.map(|it| it.cure), [None, None, Some(Cure::Restart)]);
+    }
 }

@@ -28,10 +28,7 @@ pub fn amend(layout: &Layout, findings: &mut Vec<Finding>) {
     }
     // A gateway that starts now could spend a lost withdrawal twice, whoever has stopped it.
     if record.open.contains(&Task::Traffic) {
-        findings
-            .iter_mut()
-            .filter(|it| it.subject == "state gateway")
-            .for_each(|it| it.cure = None);
+        super::gateway::withhold_cures(findings);
     }
     if !is_finished {
         let text = format!(
