@@ -4,7 +4,7 @@
 
 mod barrier;
 mod done;
-mod machine;
+pub mod machine;
 pub mod record;
 pub mod rehearse;
 mod start;

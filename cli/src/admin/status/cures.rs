@@ -2,14 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
+use tributary_host::NodeConfig;
 use tributary_host::observer::set_aside_command;
 use tributary_observer::ObserverConfig;
+use tributary_relay::RelayConfig;
 use tributary_reports::status::findings::{Cure, Finding, Level, TOO_SLOW};
 use tributary_reports::status::view::ClusterView;
-use tributary_service::data_dir::replacement_command;
-use tributary_service::settings::load_from;
+use tributary_router::RouterSettings;
+use tributary_service::data_dir::{replacement_command, revocations};
+use tributary_service::settings::{Settings, load_from};
+use tributary_transport::RevocationFile;
 
 use super::machine::{self, Own, RECENT_LINES, Setting, real_path};
+use crate::admin::recovery::machine::state_directory;
 use crate::cluster::layout::Layout;
 use crate::cluster::processes::is_supervised;
 use crate::directory::installed;
@@ -53,7 +58,7 @@ async fn complete_own(layout: &Layout, finding: &mut Finding, own: &Own, setting
         && let Some(words) = machine::last_words(layout, own).await
     {
         finding.text = format!("{} {words}", finding.text);
-        if let Some(command) = named_in(&words, own) {
+        if let Some(command) = named_in(&words, layout, own) {
             // An option of the `sudo` that goes before it.
             let user = if matches!(setting, Setting::Systemd) { "-u tributary " } else { "" };
             (finding.cure, finding.command) = (None, Some(format!("{user}{command}")));
@@ -73,14 +78,30 @@ async fn complete_own(layout: &Layout, finding: &mut Finding, own: &Own, setting
 }
 
 /// The cure that a process has named as it ended. It is made anew, because a log can quote the network.
-fn named_in(words: &str, own: &Own) -> Option<String> {
-    let command = match own.role {
+fn named_in(words: &str, layout: &Layout, own: &Own) -> Option<String> {
+    let Own { name, role, config } = own;
+    let (trust_file, of_data) = match *role {
+        "router" => (settings::<RouterSettings>(config).map(|it| it.tls.trust_file(name)), None),
+        "relay" => (settings::<RelayConfig>(config).map(|it| it.tls.trust_file(name)), None),
         "observer" => {
-            set_aside_command(&load_from::<ObserverConfig>(&own.config, [], &[]).ok()?.data_dir)
+            let data = settings::<ObserverConfig>(config)?.data_dir;
+            (Some(revocations(&data)), Some(set_aside_command(&data)))
         }
-        role => replacement_command(role, &own.config),
+        _ => (
+            settings::<NodeConfig>(config).map(|it| revocations(&it.data_dir)),
+            Some(replacement_command(role, config)),
+        ),
     };
-    words.contains(&format!("`{command}`")).then_some(command)
+    // systemd tells the state directory only to the process.
+    let files =
+        trust_file.into_iter().chain([state_directory(layout).join(format!("{name}.trust"))]);
+    let moves = files.filter(|it| it.exists()).map(|it| RevocationFile::set_aside_command(&it));
+    moves.chain(of_data).find(|command| words.contains(&format!("`{command}`")))
+}
+
+/// `None` if they are faulty or private. The finding then still quotes the process.
+fn settings<T: Settings>(config: &Path) -> Option<T> {
+    load_from(config, [], &[]).ok()
 }
 
 fn line(cure: Cure, own: &Own, setting: &Setting) -> Option<String> {
@@ -163,8 +184,15 @@ mod tests {
         );
         let own = machine::processes(&layout).remove(0);
         let cure = replacement_command(own.role, &own.config);
-        assert_eq!(named_in(&format!("run `{cure}`"), &own), Some(cure));
-        assert_eq!(named_in("run `date`", &own), None);
+        assert_eq!(named_in(&format!("run `{cure}`"), &layout, &own), Some(cure));
+        assert_eq!(named_in("run `date`", &layout, &own), None);
+        let router = Own { name: "a b".to_owned(), role: "router", config: own.config.clone() };
+        let path = layout.root().join("a b.trust");
+        std::fs::write(&path, "").unwrap();
+        let cure = format!("mv {0} {0}.damaged", quoted(&path));
+        let error =
+            tributary_transport::RevocationFileError::Damaged { path, reason: String::new() };
+        assert_eq!(named_in(&error.to_string(), &layout, &router), Some(cure));
         let restart = |setting: Setting| line(Cure::Restart, &own, &setting).unwrap();
         assert_eq!(restart(Setting::Systemd), "systemctl restart tributary@shard-node");
         assert_eq!(restart(Setting::Local(layout)), "tributary cluster up");

@@ -17,7 +17,7 @@ use crate::limits::REVOCATIONS_SAVE_PAUSE;
 pub enum RevocationFileError {
     #[error("cannot read {}: {source}", path.display())]
     Unreadable { path: PathBuf, source: io::Error },
-    #[error("{file} is damaged ({reason}), but other nodes have its content: run `mv {file} {file}.damaged`", file = path.display())]
+    #[error("{file} is damaged ({reason}), but other nodes have its content: run `{cure}`", file = path.display(), cure = RevocationFile::set_aside_command(path))]
     Damaged { path: PathBuf, reason: String },
 }
 
@@ -53,6 +53,14 @@ impl RevocationFile {
             Err(source) => return Err(RevocationFileError::Unreadable { path, source }),
         }
         Ok(Self { path, trust: trust.clone(), saved: trust.read(|state| state.changes) })
+    }
+
+    /// The shell line that takes a damaged file out of the way, from any working directory.
+    #[must_use]
+    pub fn set_aside_command(path: &Path) -> String {
+        let path = path.canonicalize().as_deref().unwrap_or(path).display().to_string();
+        let file: String = shlex::try_quote(&path).map_or_else(|_| format!("{path:?}"), Into::into);
+        format!("mv {file} {file}.damaged")
     }
 
     /// Saves every change, until it is dropped. One that cannot be saved is in force all the same.
