@@ -162,6 +162,7 @@ pub(crate) fn router_requests() -> Vec<Vec<u8>> {
         RouterRequest::Forward(Canonical((&batch).into())),
         RouterRequest::Cluster,
         RouterRequest::Engines,
+        RouterRequest::GatewayRuns { name: "a-gateway".parse().expect("a name"), fails: true },
         RouterRequest::Message(Box::new(MessageRequest::Deliver {
             message: message(),
             wait_ms: 9,
@@ -371,6 +372,10 @@ fn answers() -> Vec<Answer> {
         AnswerValue::Payment(found()),
         AnswerValue::History(history()),
         AnswerValue::Events(Events { entries: history(), next: Position::NONE, more_from: None }),
+        AnswerValue::EventsWithOlderLinks(
+            Events { entries: history(), next: Position::NONE, more_from: None },
+            [(Position::NONE, tributary_types::Amount::ZERO)].into(),
+        ),
         AnswerValue::Books(Box::new(one.books())),
         AnswerValue::Channels(one.channel_status()),
         AnswerValue::Settlement(one.settlement_status()),
