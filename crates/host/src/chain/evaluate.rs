@@ -1,7 +1,6 @@
 //! Reads that the state alone answers: pure functions of the ledger.
 
 use tributary_decisions::rights::Reader;
-use tributary_ledger::clearing::ClearingQuery;
 use tributary_ledger::rules_version::RULES_OF_THIRD_RELEASE;
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_ledger::{Ledger, MerchantView};
@@ -126,11 +125,8 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         StateRead::LastEntry(account) => return has_this_id(*account),
         StateRead::Payment(_) => Chains::All,
         StateRead::Compliance { query, .. } => query.home().map_or(Chains::Asked, Chains::HomeOf),
-        StateRead::Clearing { query: ClearingQuery::IsHoldPaused(payer, _), .. } => {
-            Chains::HomeOf(*payer)
-        }
+        StateRead::Clearing { query, .. } => query.home().map_or(Chains::Asked, Chains::HomeOf),
         StateRead::Merchants { .. }
-        | StateRead::Clearing { .. }
         | StateRead::ClearingProof { .. }
         | StateRead::Records { .. }
         | StateRead::RecordProof { .. }

@@ -55,6 +55,13 @@ pub enum ClearingQuery {
     IsHoldPaused(AccountId, PaymentId),
 }
 
+impl ClearingQuery {
+    /// The account whose chain must answer, if any.
+    pub fn home(&self) -> Option<AccountId> {
+        if let Self::IsHoldPaused(payer, _) = self { Some(*payer) } else { None }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClearingAnswer {
     Positions(ChainPositions),
