@@ -2,13 +2,15 @@
 
 use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
 use object_store::aws::AmazonS3ConfigKey;
 use object_store::{Certificate, ClientOptions};
-use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use crate::{Location, ObjectStore, access};
@@ -98,11 +100,17 @@ fn a_role_is_fetched_only_from_the_named_service() {
 /// `ecs` is left out, because `object_store` has its address built in.
 #[test]
 fn a_pod_trades_its_token_for_credentials() {
+    if !tributary_testing::needs::has_program("openssl") {
+        return;
+    }
     drop(rustls::crypto::ring::default_provider().install_default());
-    let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
+    let request = "req -x509 -newkey ed25519 -nodes -keyout - -subj /CN=sts \
+        -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
+    let pem = Command::new("openssl").args(request.split_whitespace()).output().unwrap().stdout;
+    let own = CertificateDer::from_pem_slice(&pem).unwrap();
+    let key = PrivateKeyDer::from_pem_slice(&pem).unwrap();
     let tls = ServerConfig::builder().with_no_client_auth();
-    let tls = Arc::new(tls.with_single_cert(vec![own.cert.der().clone()], key).unwrap());
+    let tls = Arc::new(tls.with_single_cert(vec![own.clone()], key).unwrap());
     let wrap = move |it| StreamOwned::new(ServerConnection::new(Arc::clone(&tls)).unwrap(), it);
     let token = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(token.path(), "of-the-pod").unwrap();
@@ -127,7 +135,7 @@ fn a_pod_trades_its_token_for_credentials() {
         let options = ClientOptions::new()
             .with_proxy_url(&url)
             .with_proxy_excludes("127.0.0.1")
-            .with_root_certificate(Certificate::from_der(own.cert.der()).unwrap());
+            .with_root_certificate(Certificate::from_der(&own).unwrap());
         let builder = access::builder(&bucket, variable).unwrap().with_client_options(options);
         for name in names {
             let set = builder.get_config_value(&name.parse().unwrap());

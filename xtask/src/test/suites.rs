@@ -23,10 +23,11 @@ pub const SIMULATIONS: &str = "tributary-sim::it";
 const ROWS: &[(&str, Suite, &[&str])] = &[
     (PROCESSES, Check, MAIN_JOB),
     (SIMULATIONS, Check, &["quick::", "seeds::"]),
-    // These need PostgreSQL, `../shared`, IPv6, root or `prlimit`.
+    // These need PostgreSQL, `../shared`, IPv6, root, `openssl` or `prlimit`.
     ("tributary-database::database", Check, &[]),
     ("tributary-alerts::alerts", Test, &["errors_on_labelled_transfers"]),
     ("tributary-import::files", Test, &["forms::the_retail_data"]),
+    ("tributary-objects", Test, &["tests::a_pod_trades"]),
     ("tributary-screening::screening", Check, &["a_listed_party", "a_wrong_file"]),
     ("tributary-transport", Test, &["closed_port::tests::an_address_of_the_other_family"]),
     ("tributary-transport::it", Test, &["unix_sockets::processes_of_another_user"]),
