@@ -109,4 +109,14 @@ mod tests {
         let heard = gateways.heard();
         assert_eq!((heard.len(), heard.contains_key("0")), (GATEWAYS_MAX, false));
     }
+
+    #[tokio::test]
+    async fn damaged_names_of_gateways_are_dropped() {
+        let (folder, gateways) = (tempfile::tempdir().unwrap(), Gateways::default());
+        let (path, long) = (folder.path().join("gateways"), "x".repeat(NAME_BYTES_MAX + 1));
+        fs::write(&path, format!("a\n\n\0\n{long}\nb\n")).unwrap();
+        // The first poll loads the file.
+        tokio::time::timeout(Duration::ZERO, gateways.clone().keep_in(path)).await.unwrap_err();
+        assert_eq!(Vec::from_iter(gateways.heard().into_keys()), ["a", "b"]);
+    }
 }

@@ -91,10 +91,7 @@ impl<'a> Listing<'a> {
     /// The processes as the ledger should list them now: with those that only the local file has, with the
     /// validators that were ordered, and without those that have left.
     pub async fn present(&self) -> Result<Vec<ListedProcess>> {
-        let mut local = LocalAddresses::read(&Layout::new(self.root).topology())?;
-        // Other machines do not reach these addresses.
-        local.nat.clear();
-        self.present_with(&local).await
+        self.present_with(&addresses_to_publish(&Layout::new(self.root).topology())?).await
     }
 
     /// `local` counts only for the processes that the ledger lacks.
@@ -329,6 +326,11 @@ pub async fn tidy_topology(client: &Client, root: &Path) -> Result<bool> {
     listing.tidy().await.map(|()| true)
 }
 
+/// Other machines do not reach the addresses of `nat.toml`.
+fn addresses_to_publish(topology: &Path) -> Result<LocalAddresses> {
+    Ok(LocalAddresses { nat: BTreeMap::new(), ..LocalAddresses::read(topology)? })
+}
+
 /// What a change must say of a process: its entry with the replicas that differ. `None` if nothing does.
 fn news_of(new: &ListedProcess, old: Option<&ListedProcess>) -> Option<ListedProcess> {
     let Some(old) = old else { return Some(new.clone()) };
@@ -413,4 +415,17 @@ pub fn entry(
         batch_key: None,
         replicas: Vec::new(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn no_address_for_nat_is_published() {
+        let folder = tempfile::tempdir().unwrap();
+        for file in ["addresses.toml", "nat.toml"] {
+            std::fs::write(folder.path().join(file), "bravo = '10.0.0.2'").unwrap();
+        }
+        let local = super::addresses_to_publish(&folder.path().join("topology.toml")).unwrap();
+        assert_eq!((local.offline.len(), local.nat.len()), (1, 0));
+    }
 }

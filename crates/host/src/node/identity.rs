@@ -50,7 +50,12 @@ fn check_data(checked: &Checked, storage: &Storage) -> Result<bool, StartError> 
                 let below = BlockHeight::new(header.height.get().saturating_sub(1));
                 match storage.blocks.header(chain, below)? {
                     Some(parent) if parent.hash(&cluster.hash) == header.parent => {}
-                    None if below.get() > 0 && header.validator_set != validators.hash() => {
+                    None if is_of_later_set(
+                        header.height,
+                        header.validator_set,
+                        validators.hash(),
+                    ) =>
+                    {
                         continue;
                     }
                     _ => return Err(StartError::OtherGenesis { chain, cluster: cluster.hash }),
@@ -65,6 +70,11 @@ fn check_data(checked: &Checked, storage: &Storage) -> Result<bool, StartError> 
         data_dir::record_cluster(directory, &cluster.hash)?;
     }
     Ok(cluster.proof.is_some())
+}
+
+/// Only the first validators can sign the first block.
+fn is_of_later_set(height: BlockHeight, signers: Hash, first: Hash) -> bool {
+    height.get() > 1 && signers != first
 }
 
 /// Asks the other validators of the node's first chain, until a quorum agrees or cannot agree.
@@ -116,5 +126,18 @@ pub async fn cluster_of(link: &PeerLink) -> Option<Option<Hash>> {
             NodeReply::Cluster(hash) => Some(Some(hash)),
             _ => None,
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_signers_of_a_first_block_are_no_later_set() {
+        let [first, other] = [[1; 32], [2; 32]].map(Hash::from_bytes);
+        let found = [(1, other), (2, other), (2, first)]
+            .map(|(height, signers)| is_of_later_set(BlockHeight::new(height), signers, first));
+        assert_eq!(found, [false, true, false]);
     }
 }

@@ -47,9 +47,7 @@ pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
     let name = role.to_string();
     let sentence = |error: Box<dyn std::error::Error>| match error.downcast_ref::<StartError>() {
         Some(StartError::DataDir(DataDirError::Missing(_))) => {
-            let ServiceArgs { config, set, .. } = &arguments.service;
-            let mut command = data_dir::replacement_command(&name, config);
-            command.extend(set.iter().map(|it| format!(" --set {}", quoted(without_pin(it)))));
+            let command = replacement_command(&name, &arguments.service);
             format!(
                 "{error} If the disk is lost, run `{command}` as the node's user. Only a node that \
                  has never run takes `new` instead"
@@ -58,6 +56,12 @@ pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
         _ => error.to_string(),
     };
     exit(&name, run(role, arguments).map_err(sentence))
+}
+
+fn replacement_command(role: &str, ServiceArgs { config, set, .. }: &ServiceArgs) -> String {
+    let mut command = data_dir::replacement_command(role, config);
+    command.extend(set.iter().map(|it| format!(" --set {}", quoted(without_pin(it)))));
+    command
 }
 
 fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::Error>> {
@@ -101,4 +105,17 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
         started => started?.run()?,
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_for_an_empty_disk_repeats_settings_but_no_pin() {
+        let set = vec!["validator_seed=pkcs11:id=a?pin-value=4711".into(), "data_dir=/b".into()];
+        let arguments = ServiceArgs { config: "node.toml".into(), set, check: false };
+        let command = replacement_command("shard-node", &arguments);
+        assert!(command.contains("data_dir=/b") && !command.contains("4711"), "{command}");
+    }
 }
