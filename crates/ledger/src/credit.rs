@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::slice::from_ref;
 
 use serde::{Deserialize, Serialize};
+use tributary_chain::AccountStatus;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, TimeMs, canonical};
 
@@ -131,10 +132,10 @@ impl Core {
         (is_free && debt.checked_add(loan)? <= line.limit).then_some((line.lender, loan))
     }
 
-    /// Whether the lender's policies allow a loan. Nobody can approve one.
-    pub(crate) fn may_lend(&self, loan: &Payment) -> bool {
+    /// Whether the lender is open and its policies allow a loan. Nobody can approve one.
+    pub(crate) fn may_lend(&self, loan: &Payment, lender: AccountStatus) -> bool {
         let ruling = self.rule_on_merchant(from_ref(loan));
-        ruling.refusal.is_none() && ruling.approvals.is_empty()
+        lender == AccountStatus::Open && ruling.refusal.is_none() && ruling.approvals.is_empty()
     }
 
     /// Runs after a loan from [`Core::loan_for`] was booked.

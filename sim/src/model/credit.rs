@@ -1,5 +1,6 @@
 //! Credit lines: their changes, loans, and the collection of debts. A debt locks as much of the debtor's money.
 
+use tributary_chain::AccountStatus;
 use tributary_chain::credit::{ChangeCredit, CreditChange, CreditTerms, WriteOff};
 use tributary_types::OutcomeCode::{
     AmountOverflow, AmountZero, AssetMismatch, RefundExceedsPayment, RefundedTotalDiffers,
@@ -141,6 +142,9 @@ impl Chain {
         let has_order = self.is_blocked(debtor) || self.blocked_amount(debtor) > 0;
         let line =
             self.credit_lines.get(&debtor).filter(|it| !has_order && debt + amount <= it.limit)?;
+        if amount > 0 && self.holder(line.lender)?.status == AccountStatus::Closed {
+            return None;
+        }
         let kind = if debtor.is_user() { PaymentKind::Payout } else { PaymentKind::Transfer };
         let (asset, amount, reference) =
             (self.holder(debtor)?.asset, Amount::new(amount), Reference::default());

@@ -113,7 +113,7 @@ impl HfChain {
         let payer = self.merchants.row(row);
         core.check_parties(&loan, Some(payer.party()), Some(merchant.party())).ok()?;
         payer.debits_after(core, amount).ok()?;
-        if !core.may_lend(&loan) || !has_room(block, 0) {
+        if !core.may_lend(&loan, payer.status) || !has_room(block, 0) {
             return None;
         }
         let permit =

@@ -120,7 +120,9 @@ impl TransactionPermit {
                 // A debtor may have the money, which only a leg on credit can spend.
                 if !loan.amount.is_zero() {
                     let posting = self.posting(chain, core, &loan, None).ok();
-                    let posting = posting.filter(|_| core.may_lend(&loan)).ok_or(short)?;
+                    let posting = posting
+                        .filter(|it| core.may_lend(&loan, self.purses[it.payer].party.status))
+                        .ok_or(short)?;
                     self.purses[posting.payer]
                         .check_free(core, loan.amount.get())
                         .or(Err(short))?;

@@ -107,6 +107,22 @@ fn a_closed_merchant_spends_its_own_money_and_learns_why_it_cannot_borrow() {
 }
 
 #[test]
+fn a_closed_lender_is_repaid_but_lends_no_more() {
+    let (mut it, [ann, dan, shop, fund]) = platform();
+    let bob = debtor(&mut it, 50);
+    it.allow_credit(bob, 100);
+    it.allow_credit(dan, 100);
+    assert_eq!(it.world.set_merchant(fund, Closed), Committed);
+    assert_eq!(it.at_rest([fund]), [9_950]);
+    for account in [bob, dan] {
+        assert_eq!(it.transact(account, &[on_credit(account, shop, 10)]), InsufficientFunds);
+    }
+    assert_eq!(it.transact(ann, &[on_credit(dan, ann, 10)]), FloatTooLow);
+    assert_eq!(it.pay(it.world.issuer(ONE), bob, 50), Committed);
+    assert_eq!((it.at_rest([fund]), it.owes(bob), it.owes(dan)), ([10_000], 0, 0));
+}
+
+#[test]
 fn a_line_knows_the_times_of_its_last_32_write_offs() {
     let (mut it, _) = platform();
     let (bob, start) = (debtor(&mut it, 50), it.world.now);
