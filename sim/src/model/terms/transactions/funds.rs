@@ -142,7 +142,7 @@ impl Chain {
     }
 
     /// Every account must have room for its income. All proxies that have too little make their claims,
-    /// unless another order has taken one of them.
+    /// unless another order has taken one with a lower id.
     pub(super) fn check_purses(&mut self, funds: &Funds, fees: &[Payment]) -> Result<(), Refused> {
         let mut income: BTreeMap<_, _> =
             funds.purses.iter().map(|it| (it.id, it.received)).collect();
@@ -159,9 +159,9 @@ impl Chain {
         let short: Vec<_> = funds.drawn_floats().filter(is_short).collect();
         let exhausted = short.iter().find(|it| self.is_exhausted(it.id, it.need, it.on_credit));
         let detail = exhausted.map_or(0, |it| it.id.get());
-        let (taken, free): (Vec<&Purse>, Vec<&Purse>) =
-            short.iter().copied().partition(|it| self.is_taken(it.id, it.need, it.on_credit));
-        let asking = if taken.is_empty() { free } else { taken };
+        let is_taken = |it: &Purse| self.is_taken(it.id, it.need, it.on_credit);
+        let waits = |it: &Purse| short.iter().any(|other| other.id < it.id && is_taken(other));
+        let asking: Vec<_> = short.iter().filter(|it| is_taken(it) || !waits(it)).collect();
         asking.iter().for_each(|it| self.claim(it.id, it.need, it.on_credit));
         exhausted.filter(|it| it.on_credit).map_or(Ok(()), |it| self.check_open_borrower(it.id))?;
         if short.is_empty() { Ok(()) } else { Err(Refused { code: FloatTooLow, detail }) }

@@ -208,7 +208,7 @@ impl TransactionPermit {
     }
 
     /// Every proxy that has too little claims its money, so that a repetition succeeds. While one serves
-    /// another order, the rest claim nothing. Else two orders could each keep a grant that the other needs.
+    /// another order, those with a greater id claim nothing. So no two orders wait for each other.
     ///
     /// # Errors
     /// `float_too_low`, with the first merchant whose last claim was granted too little, if any.
@@ -227,14 +227,15 @@ impl TransactionPermit {
                 if exhausted.is_none() && core.is_exhausted(purse.id, need, on_credit) {
                     exhausted = Some(purse);
                 }
-                short.push(((number, need), on_credit, core.serves_other(proxy, need, on_credit)));
+                short.push((purse, core.serves_other(proxy, need, on_credit)));
             }
         }
-        let must_wait = short.iter().any(|&(.., serves_other)| serves_other);
-        for &(wanted, on_credit, serves_other) in &short {
+        let first_busy = short.iter().filter_map(|(it, is_busy)| is_busy.then_some(it.id)).min();
+        for &(purse, is_busy) in &short {
             // One that serves another order only asks for its float.
-            if serves_other || !must_wait {
-                user.claim(core, wanted, on_credit);
+            if is_busy || first_busy.is_none_or(|first| purse.id < first) {
+                let wanted = (purse.row.number(), Amount::new(purse.from_float));
+                user.claim(core, wanted, purse.on_credit);
             }
         }
         exhausted.map_or(Ok(()), |it| it.check_borrower(it.on_credit))?;

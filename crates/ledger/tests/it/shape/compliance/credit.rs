@@ -297,15 +297,18 @@ fn a_smaller_order_leaves_a_loan_to_its_order_and_claims_right_after_it() {
 }
 
 #[test]
-fn two_orders_never_keep_one_each_of_the_grants_that_both_need() {
-    let (mut it, [ann, dan, _, fund]) = platform();
-    it.world.fund_merchant(dan, 150);
-    let alone = [on_credit(fund, ann, 5)];
-    let both = |minor| [on_credit(dan, ann, 10 * minor), on_credit(fund, ann, minor)];
-    let first = [transaction(ann, &alone), transaction(ann, &both(8))];
-    assert_eq!(it.world.transact_all(ONE, &first), [FloatTooLow; 2]);
-    assert!(it.world.ledger(ONE).proxy(&dan).unwrap().requested.is_none());
-    assert_eq!(it.transact(ann, &alone), Committed);
-    assert_eq!([7, 8].map(|minor| it.transact(ann, &both(minor))), [Committed; 2]);
-    assert_eq!(it.at_rest([dan, fund]), [0, 9_980]);
+fn an_order_takes_the_grants_of_two_merchants_by_ascending_id() {
+    for is_lower_busy in [true, false] {
+        let (mut it, [ann, dan, _, fund]) = platform();
+        it.world.fund_merchant(dan, 155);
+        let (busy, free) = if is_lower_busy == (dan < fund) { (dan, fund) } else { (fund, dan) };
+        let alone = [on_credit(busy, ann, 5)];
+        let both = |minor| [on_credit(dan, ann, 10 * minor), on_credit(fund, ann, minor)];
+        let first = [transaction(ann, &alone), transaction(ann, &both(8))];
+        assert_eq!(it.world.transact_all(ONE, &first), [FloatTooLow; 2]);
+        assert_eq!(it.world.ledger(ONE).proxy(&free).unwrap().requested.is_none(), is_lower_busy);
+        assert_eq!(it.transact(ann, &alone), Committed);
+        assert_eq!([8, 7].map(|minor| it.transact(ann, &both(minor))), [Committed; 2]);
+        assert_eq!(it.at_rest([dan, fund]), if busy == dan { [0, 9_985] } else { [5, 9_980] });
+    }
 }
