@@ -250,9 +250,15 @@ impl Recovery<'_> {
             backup::check_one_disk(node)?;
         }
         if let Some(file) = &self.arguments.database {
-            Database::of_directory(self.layout.root())?
-                .check_install(file)
-                .context("see --database")?;
+            let database = Database::of_directory(self.layout.root())?;
+            let folder = quoted(database.folder());
+            ensure!(
+                database.is_absent() || database.is_postgres(),
+                "nothing was changed: this machine has a database. To keep it, omit --database. If \
+                 it is damaged, or a gateway created it on an empty disk, stop the gateway, run \
+                 `sudo mv -T --backup=numbered {folder} {folder}.unused`, and repeat this command"
+            );
+            database.check_install(file).context("see --database")?;
         }
         Ok(())
     }

@@ -42,8 +42,8 @@ impl Task {
     pub fn text(self) -> String {
         let what = match self {
             Self::Database => {
-                "restore the database, repeat its later revocations and erasures, and mark the \
-                 withdrawals that the bank has paid"
+                "if the database was lost, restore it, repeat its later revocations and erasures, \
+                 and mark the withdrawals that the bank has paid"
             }
             Self::Security => "repeat certificate revocations, key changes and proposals",
             Self::Anchor => "agree on the new anchor, and set it with `tributary charter anchor`",
@@ -81,8 +81,9 @@ pub fn of_machine(layout: &Layout, roots: &Roots, has_node: bool) -> BTreeSet<Ta
     let mut open = of_roles(roots, is_front_end, has_node || backup_unit(layout).is_some());
     if gateway_unit(layout).is_some() {
         open.insert(Task::Traffic);
-        let has_database = Database::of_directory(layout.root()).is_ok_and(|it| !it.is_absent());
-        open.extend((!has_database).then_some(Task::Database));
+        // An SQLite file proves nothing, because a gateway creates one on an empty disk.
+        let is_elsewhere = Database::of_directory(layout.root()).is_ok_and(|it| it.is_postgres());
+        open.extend((!is_elsewhere).then_some(Task::Database));
     }
     open
 }
@@ -110,6 +111,17 @@ mod tests {
         assert_eq!(Vec::from_iter(of_roles(&consortium, false, false)), [Task::Anchor]);
         let further = &of_roles(&consortium, true, true) - &of_roles(&plain, true, true);
         assert_eq!(Vec::from_iter(further), [Task::Anchor, Task::Wires]);
+    }
+
+    #[test]
+    fn an_empty_sqlite_file_hides_no_lost_database() {
+        let root = tempfile::tempdir().unwrap();
+        std::fs::create_dir(root.path().join("database")).unwrap();
+        for file in ["gateway.toml", "database/tributary.sqlite"] {
+            std::fs::write(root.path().join(file), "").unwrap();
+        }
+        let roots = Roots { anchor: None, topology: None, has_wires: false };
+        assert!(of_machine(&Layout::new(root.path()), &roots, false).contains(&Task::Database));
     }
 
     #[test]
