@@ -145,13 +145,16 @@ impl Processes<'_> {
         if let Some((node, _)) = listed {
             return Some(node.name.as_str());
         }
-        let nodes: Vec<_> = self
+        let mut nodes: Vec<_> = self
             .ledger
             .processes
             .iter()
             .filter(|it| it.kind.is_node())
             .take(NODES_ASKED_MAX)
             .collect();
+        // Both nodes of a machine derive the same keys, so the one with the chain's role goes first.
+        let is_hf = place.0 == client.genesis().hf_chain();
+        nodes.sort_by_key(|it| (it.kind == ProcessKind::HfAggregator) != is_hf);
         let asked: Vec<_> = nodes
             .iter()
             .map(|it| client.admin().validator_key(it.name.clone(), place.0, place.1))
