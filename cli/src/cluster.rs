@@ -166,7 +166,11 @@ async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
         if Instant::now() > deadline {
             let name = waiting.map_or(SUPERVISOR, |state| state.name.as_str());
             let last_line = status::last_line(&layout.log(name));
-            bail!("{name} is not ready; `cluster down` stops what runs: {last_line}");
+            let reason = waiting.and_then(|it| it.reason.as_deref()).unwrap_or("not running");
+            bail!(
+                "{name} is not ready: {reason}. `status --wait 10m` waits longer, and `cluster down` \
+                 stops what runs. Its log ends with: {last_line}"
+            );
         }
         tokio::time::sleep(POLL).await;
     }

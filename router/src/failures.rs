@@ -36,7 +36,9 @@ fn of_error(error: &RouterError) -> Option<&'static str> {
         RouterError::Overloaded { .. } => {
             "overloaded. Find the client that sends too much, or add a shard"
         }
-        RouterError::OutcomeUnknown(_) => "no outcome came in time. Check its links to the nodes",
+        RouterError::OutcomeUnknown(_) => {
+            "no outcome came in time. If the chains were well, check its links"
+        }
         RouterError::NotFinal(_) => "not accepted for now. The client's error says why",
         RouterError::Refused(_) | RouterError::RefusedFor(_) => {
             "refused before execution. The client's error says why"

@@ -60,9 +60,18 @@ pub async fn process_states(layout: &Layout, topology: &Topology) -> Vec<Process
 pub async fn probe(http: SocketAddr) -> Option<String> {
     match http_get(http, "readyz").await {
         Ok((200, _)) => None,
-        Ok((status, body)) => Some(format!("{status}: {}", body.trim())),
+        Ok((status, body)) => Some(reasons_in(status, &body)),
         Err(reason) => Some(reason),
     }
+}
+
+fn reasons_in(status: u16, body: &str) -> String {
+    #[derive(serde::Deserialize)]
+    struct NotReady {
+        reasons: Vec<String>,
+    }
+    serde_json::from_str::<NotReady>(body)
+        .map_or_else(|_| format!("{status}: {}", body.trim()), |it| it.reasons.join("; "))
 }
 
 /// The status and body of a page at a process's HTTP address.
@@ -114,4 +123,13 @@ pub fn last_line(log: &Path) -> String {
     let content = std::fs::read_to_string(log).unwrap_or_default();
     let last = content.lines().rev().find(|line| !line.trim().is_empty());
     format!("{} ({})", last.unwrap_or("its log is empty"), log.display())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_probe_gives_its_reasons_in_words() {
+        assert_eq!(super::reasons_in(503, r#"{"ready":false,"reasons":["a","b"]}"#), "a; b");
+        assert_eq!(super::reasons_in(404, "no page\n"), "404: no page");
+    }
 }
