@@ -37,7 +37,16 @@ impl Database {
         self.ready().await?;
         let vacuum =
             if self.is_postgres() { "VACUUM FULL" } else { "PRAGMA temp_store = FILE; VACUUM" };
-        self.connect_patiently().await?.execute(vacuum).await?;
+        self.connect_patiently().await?.execute(vacuum).await.map_err(|it| {
+            match Error::from(it) {
+                Error::Failed(reason)
+                    if reason == "disk I/O error" || reason.ends_with("disk is full") =>
+                {
+                    Error::Failed(format!("{reason}. It also needs room in a writable TMPDIR"))
+                }
+                error => error,
+            }
+        })?;
         self.scrub().await
     }
 

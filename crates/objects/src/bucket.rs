@@ -251,6 +251,9 @@ fn reason(error: &object_store::Error) -> String {
     let (message, cause) = (error.to_string(), causes.last().map(ToString::to_string));
     match cause.filter(|cause| !message.contains(cause)) {
         Some(cause) => format!("{message}: {cause}"),
+        None if message.contains("Content-MD5") => {
+            format!("{message}. For Object Lock, add checksum=true to the bucket's URL")
+        }
         None => message,
     }
 }

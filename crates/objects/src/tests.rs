@@ -76,6 +76,16 @@ fn a_store_follows_new_credentials_and_outlasts_throttling() {
 }
 
 #[test]
+fn a_demand_for_a_checksum_names_the_option() {
+    let (url, _heads) = stand_in(vec![(400, "Content-MD5 is required")]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), "access_key_id = 'a'\nsecret_access_key = 'b'").unwrap();
+    let place = format!("s3://b?endpoint={url}&credentials={}", file.path().display());
+    let store = ObjectStore::open(&place.parse().unwrap()).unwrap();
+    assert!(store.put("a", "").unwrap_err().reason.contains("checksum=true"));
+}
+
+#[test]
 fn a_role_is_fetched_only_from_the_named_service() {
     let (url, heads) = stand_in(vec![(200, "session"), (200, "name"), (200, LENT_JSON), (200, "")]);
     let place = |rest: &str| format!("s3://b?endpoint={url}&{rest}").parse::<Location>().unwrap();
