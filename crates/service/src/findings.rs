@@ -32,7 +32,7 @@ pub enum Cure {
     Restart,
     ReadLog,
     SetClock,
-    RulesUpgrade,
+    Wait,
     Rebuild,
     /// That of a later program.
     #[serde(other)]

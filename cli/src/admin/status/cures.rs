@@ -125,7 +125,7 @@ fn line(cure: Cure, own: &Own, setting: &Setting) -> Option<String> {
 
 fn line_anywhere(cure: Cure, name: &str) -> Option<String> {
     match cure {
-        Cure::RulesUpgrade => Some("tributary rules upgrade".to_owned()),
+        Cure::Wait => Some("tributary status --wait 1h".to_owned()),
         Cure::Rebuild => Some(format!("tributary node rebuild {}", quoted(name))),
         Cure::Restart | Cure::ReadLog | Cure::SetClock | Cure::Unknown => None,
     }

@@ -72,9 +72,9 @@ impl NodeReadiness {
             (health.leads && rules < RULES_WITH_TIME_LEAPS && days >= IDLE_WARNING_DAYS).then(|| {
                 let text = format!(
                     "leads chain {chain}, which is {days} days behind the clock. Payments wait while it \
-                     catches up: leave the nodes running. Afterwards, newer rules prevent this."
+                     catches up: leave the nodes running. Afterwards, `rules upgrade` prevents this."
                 );
-                Finding::warning(format!("pause {chain}"), text).with_cure(Cure::RulesUpgrade)
+                Finding::warning(format!("pause {chain}"), text).with_cure(Cure::Wait)
             })
         };
         self.chains().into_iter().filter_map(warning).collect()

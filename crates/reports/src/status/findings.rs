@@ -134,7 +134,7 @@ pub fn of_own(name: &str, status: &ProcessStatus) -> impl Iterator<Item = Findin
         text: format!("{name} {}", it.text),
         subject: format!("own {name} {}", it.subject),
         command: None,
-        on: it.cure.filter(|cure| *cure != Cure::RulesUpgrade).map(|_| name.to_owned()),
+        on: it.cure.filter(|cure| *cure != Cure::Wait).map(|_| name.to_owned()),
         cure: it.cure,
     })
 }
