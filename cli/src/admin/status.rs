@@ -116,6 +116,8 @@ pub async fn examine(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
         findings.extend(Box::pin(front_end::silence(layout)).await);
     }
     Box::pin(addresses::amend(layout, &view, &mut findings)).await?;
+    addresses::amend_if_moved(layout, &view, &mut findings)?;
+    findings.extend(addresses::of_unconfirmed(layout, &view));
     recovery::amend(layout, &mut findings);
     cures::complete(layout, &mut findings).await;
     findings.sort_by_key(|it| it.level);

@@ -295,6 +295,7 @@ fn change_addresses(machines: &mut Machines) {
     let set = |ip: &str| format!("sudo tributary machines set-address charlie {ip}");
     machines.on("charlie").stop();
     machines.renumber("charlie", "10.20.3.11");
+    machines.on("charlie").says("sudo tributary status", 1, "set-address charlie NEW_ADDRESS");
     for name in ["alpha", "charlie"] {
         machines.on(name).says(&(set("10.20.3.11") + " --offline"), 0, "now looks for charlie");
     }

@@ -1,4 +1,4 @@
-//! Files that give a machine another address than the ledger does.
+//! Files that give a machine another address than it has, or than the ledger does.
 //!
 //! Hosts in commands come only from this machine's files and proof. An address that a process reports is
 //! shown, and never contacted.
@@ -7,15 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result};
 use tokio::task::JoinSet;
-use tributary_reports::status::findings::Finding;
+use tributary_reports::status::findings::{Cure, Finding};
 use tributary_reports::status::view::{ClusterView, ProcessView, State};
 use tributary_reports::status::{Process, processes, status_of};
+use tributary_service::own_address::{OwnAddressError, is_here};
 use tributary_service::topology::addresses::{OVERRIDES_MAX, Override, machine_of_name};
 use tributary_service::topology::stored::StoredTopology;
 use tributary_service::{Address, Topology};
 
+use super::machine;
 use crate::admin::machines::local_addresses::{command, overrides, own_machine};
 use crate::cluster::layout::Layout;
+use crate::directory::Kind;
 
 /// An override, and the process that has it. `None` stands for this directory.
 type Held<'a> = (Option<&'a ProcessView>, Override);
@@ -105,6 +108,43 @@ pub async fn amend(layout: &Layout, view: &ClusterView, findings: &mut Vec<Findi
     findings.extend(of_unpublished(&unpublished));
     findings.extend(of_replacement(&listed, view));
     Ok(())
+}
+
+/// No restart helps the processes of this machine while it lacks their address.
+pub fn amend_if_moved(
+    layout: &Layout,
+    view: &ClusterView,
+    findings: &mut Vec<Finding>,
+) -> Result<()> {
+    let (listed, mut error) = (processes(&Topology::read(&layout.topology())?), None);
+    for own in machine::processes(layout).into_iter().map(|it| it.name) {
+        let ip = listed.iter().find(|it| it.name == own).and_then(|it| it.http.ip());
+        let missing = ip.filter(|ip| !is_here(*ip));
+        let Some(ip) = missing.filter(|_| !view.process(&own).is_some_and(answers)) else {
+            continue;
+        };
+        for it in findings.iter_mut() {
+            if it.on.as_ref() == Some(&own) && it.cure == Some(Cure::Restart) {
+                (it.cure, it.command) = (None, None);
+            }
+        }
+        let machine = machine_of_name(&own).to_owned();
+        error = Some(OwnAddressError::NotHere { own, machine, ip });
+    }
+    if let Some(error) = error {
+        findings.insert(0, Finding::error("own address", format!("{error}.")));
+    }
+    Ok(())
+}
+
+/// The HF chain keeps the topology. A machine that has lost its disk knows only an early one.
+pub fn of_unconfirmed(layout: &Layout, view: &ClusterView) -> Option<Finding> {
+    let is_confirmed = Kind::of(Layout::of_whole(layout.root()).root()) == Kind::Local
+        || view.chains.iter().all(|it| it.commits)
+        || view.processes.iter().any(|it| it.role == "hf-aggregator" && it.state == State::Ready);
+    let text = "the topology shown may be outdated: no node of the HF chain is ready to confirm it. \
+                If this machine has lost its disk, compare with `tributary status` on one that has not.";
+    (!is_confirmed).then(|| Finding::warning("topology unconfirmed", text.to_owned()))
 }
 
 /// One finding for all, each given by its holder and sentence. This directory's come first.
