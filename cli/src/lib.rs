@@ -161,11 +161,15 @@ fn loadtest(cluster: Option<PathBuf>, load: tributary_loadtest::Load) -> ExitCod
 
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
     // These report by themselves which processes are out of reach.
-    let is_quiet = matches!(
-        command,
-        UserCommand::Status(_) | UserCommand::SupportBundle { .. } | UserCommand::Node(_)
-    );
-    let level = if is_quiet { "error" } else { "info,raft_engine=warn" };
+    let level = match &command {
+        UserCommand::Status(_) | UserCommand::SupportBundle { .. } | UserCommand::Node(_) => {
+            "error"
+        }
+        UserCommand::Backup(BackupCommand::Salvage { .. }) => {
+            "info,raft_engine=warn,tributary_transport::dialler=error"
+        }
+        _ => "info,raft_engine=warn",
+    };
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     tracing_subscriber::fmt()
         .with_env_filter(filter)

@@ -198,12 +198,9 @@ impl<'a> Survivors<'a> {
     pub fn epochs(&self) -> Result<Epochs, BackupError> {
         let told = self.chains.values().flatten().map(|it| (it.name.as_str(), &it.epochs));
         agreed(told.collect())?.ok_or_else(|| {
-            let reasons = self
-                .warnings
-                .values()
-                .map(String::as_str)
-                .chain(["none that was asked has a block"]);
-            BackupError::NoSurvivor(format!("{}. {NAME_IT}", Vec::from_iter(reasons).join("; ")))
+            let mut lines = vec![format!("none that was asked has a block. {NAME_IT}")];
+            lines.extend(self.warnings.values().cloned());
+            BackupError::NoSurvivor(lines.join("\n  "))
         })
     }
 }
