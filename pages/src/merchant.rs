@@ -161,16 +161,12 @@ async fn payment_count(visit: &Visit, view: &MerchantView, deadline: Instant) ->
 
 pub async fn proof(visit: Visit) -> Outcome {
     let shop = Shop::open(&visit).await?;
-    let mut totals = MerchantTotals::of(&shop.view);
+    let totals = MerchantTotals::of(&shop.view);
     let read = timeout_at(Instant::now() + READ_WAIT, visit.client.transferred(&shop.view)).await;
     let transferred = read.ok().and_then(Result::ok).flatten();
-    if let Some(sum) = transferred {
-        (totals.refunded, totals.paid_out) =
-            (totals.refunded.minus(sum), totals.paid_out.plus(sum));
-    }
     let mut table =
         Table::new("Sums since the account was opened", &["Since the beginning", ">Amount"]);
-    for term in Term::of_totals(&totals) {
+    for term in Term::of_merchant(&totals, transferred) {
         table.push([cell::text(capital(term.name())), cell::change(&shop.money(term.change()))]);
     }
     table.push([cell::text("Balance"), cell::money(&shop.money(shop.view.balance))]);

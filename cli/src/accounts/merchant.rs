@@ -1,6 +1,7 @@
 //! `merchants show`: how one merchant's balance comes about, and its newest movements.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
@@ -15,6 +16,9 @@ use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_l
 use crate::times::{Period, iso};
 use tributary_reports::texts::shown_reference;
 use tributary_reports::{Blocked, Line, Term, sum_lines};
+
+/// After this, commission stays among the refunds, and their remark says so.
+const TRANSFERRED_WAIT: Duration = Duration::from_secs(3);
 
 const COLUMNS: &[&str] = &[
     "chain",
@@ -84,6 +88,8 @@ pub async fn run(
     let (mut rows, in_flight) = chains(client, &report);
     let merchant = &report.merchant.value;
     let totals = MerchantTotals::of(merchant);
+    let read = tokio::time::timeout(TRANSFERRED_WAIT, Box::pin(client.transferred(merchant))).await;
+    let transferred = read.ok().and_then(Result::ok).flatten();
     let blocked = Blocked::read(client, found.id).await?;
     let first = json!({
         "merchant": blocked.merchant(merchant),
@@ -101,6 +107,7 @@ pub async fn run(
         "time_iso": iso(report.merchant.time),
         "available": blocked.available(report.available()),
         "float": report.float(),
+        "transferred": transferred,
     });
     blocked.add_to(&mut more);
     profile::extend_json(&mut more, found.id, &profile);
@@ -119,7 +126,7 @@ pub async fn run(
     }
     if format == Format::Table {
         profile::print_head(&profile)?;
-        explain(client, name, &report, blocked)?;
+        explain(client, name, &report, blocked, transferred)?;
     }
     print(format, &rows, &Extended { first, more })
 }
@@ -152,7 +159,13 @@ async fn history(
     Ok(lines)
 }
 
-fn explain(client: &Client, name: &str, report: &MerchantReport, blocked: Blocked) -> Result<()> {
+fn explain(
+    client: &Client,
+    name: &str,
+    report: &MerchantReport,
+    blocked: Blocked,
+    transferred: Option<Balance>,
+) -> Result<()> {
     let (at, merchant) = (&report.merchant, &report.merchant.value);
     let money = |minor: Balance| client.money(minor, merchant.asset);
     print_line!(
@@ -161,8 +174,9 @@ fn explain(client: &Client, name: &str, report: &MerchantReport, blocked: Blocke
         blocked.describe(merchant.status, client, merchant.asset)
     )?;
     print_line!("as of block {} of chain {}, {}\n", at.height, at.chain, iso(at.time))?;
-    let mut lines =
-        Vec::from(Term::of_totals(&MerchantTotals::of(merchant)).map(|it| it.line(money)));
+    let mut lines = Vec::from(
+        Term::of_merchant(&MerchantTotals::of(merchant), transferred).map(|it| it.line(money)),
+    );
     lines.push(("= balance", money(merchant.balance), ""));
     let when = match merchant.status {
         _ if blocked.orders.is_blocked => "until the regulator lifts its block",

@@ -167,6 +167,16 @@ impl Term {
         ]
     }
 
+    /// As [`Self::of_totals`], but legs to other merchants count as transfers, if their sum is known.
+    pub fn of_merchant(totals: &MerchantTotals, transferred: Option<Balance>) -> [Self; 4] {
+        let [received, mut refunded, mut paid_out, paid_in] = Self::of_totals(totals);
+        if let Some(sum) = transferred {
+            (refunded.amount, refunded.remark) = (refunded.amount.minus(sum), "to customers");
+            paid_out.amount = paid_out.amount.plus(sum);
+        }
+        [received, refunded, paid_out, paid_in]
+    }
+
     pub fn name(&self) -> &'static str {
         &self.label[2..]
     }

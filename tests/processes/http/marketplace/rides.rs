@@ -41,6 +41,7 @@ pub fn run(cluster: &Cluster, mut gateways: Vec<Api>, receiver: &Receiver) {
     wait_until("the commission is told apart from the reversed tip", WAIT, || {
         gateways[0].get("/v1/merchants/driver-1").json["transferred"] == "100"
     });
+    cluster.says("merchants show driver-1 --output json", 0, &[r#""transferred": "100""#]);
     refusals_name_their_cause(&mut platform, cluster);
     cluster.says("books", 0, &["balance"]);
 }
