@@ -174,7 +174,9 @@ impl Replica {
         let wanted =
             self.duties.wanted_block.map(|it| Demand { at_ms: it.at_ms.max(due_ms), ..it });
         let mut demands = requests.chain(wanted);
+        let late_time = self.ledger.header().time.plus_ms(LATE_MS);
         let is_late = demands.any(|it| it.has_waited(LATE_MS, self.now_ms()))
+            || self.present().is_some_and(|(present, _)| self.lags_far(late_time, present))
             || self.present().is_some_and(|(present, _)| self.is_ledger_due(LATE_MS, present));
         self.is_step_overdue() || is_late && !self.awaits_certificate()
     }

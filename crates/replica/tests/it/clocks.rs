@@ -109,6 +109,14 @@ fn under_rules_8_a_chain_catches_up_unasked_but_follows_no_single_clock() {
             let time = cluster.replica(leader).ledger().header().time;
             assert_eq!(time.since_ms(START) / DAY_MS.unsigned_abs(), days);
         }
+        // A failed proposer is replaced although no request waits.
+        let leader = cluster.await_leader().unwrap();
+        let others: Vec<_> = cluster.validators().filter(|it| *it != leader).collect();
+        cluster.crash(leader);
+        others.iter().for_each(|it| cluster.set_wall_skew_ms(*it, 10 * DAY_MS));
+        cluster.run(20_000);
+        let time = cluster.replica(others[0]).ledger().header().time;
+        assert_eq!(time.since_ms(START) / DAY_MS.unsigned_abs(), 3);
     }
 }
 
