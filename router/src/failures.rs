@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use tributary_service::failures::Failures;
 use tributary_types::OutcomeCode;
+use tributary_wire::receipts::NotFinal;
 use tributary_wire::router::{RouterError, RouterReply};
 
 pub static FAILURES: Failures = Failures::new();
@@ -39,9 +40,31 @@ fn of_error(error: &RouterError) -> Option<&'static str> {
         RouterError::OutcomeUnknown(_) => {
             "no outcome came in time. If the chains were well, check its links"
         }
-        RouterError::NotFinal(_) => "not accepted for now. The client's error says why",
+        RouterError::NotFinal(cause) => match &**cause {
+            NotFinal::Receipt(outcome) => return of_code(outcome.receipt.code),
+            NotFinal::Batch(_) => "not accepted for now. The client's error says why",
+        },
         RouterError::Refused(_) | RouterError::RefusedFor(_) => {
             "refused before execution. The client's error says why"
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_types::{Amount, ChainId, Position, Receipt};
+    use tributary_wire::router::Outcome;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_counts_alike_under_both_engines() {
+        for (code, counts) in [(OutcomeCode::Unauthorized, false), (OutcomeCode::FromFuture, true)]
+        {
+            let receipt = Receipt::refused(code, Amount::ZERO);
+            let outcome = Outcome { chain: ChainId::new(1), position: Position::NONE, receipt };
+            let error = RouterError::NotFinal(Box::new(NotFinal::Receipt(outcome)));
+            assert_eq!((of_code(code).is_some(), of_error(&error).is_some()), (counts, counts));
+        }
+    }
 }
