@@ -208,7 +208,7 @@ impl TransactionPermit {
     }
 
     /// Every proxy that has too little claims its money, so that a repetition succeeds. While one serves
-    /// another order, those with a greater id claim nothing. So no two orders wait for each other.
+    /// another order, those with a greater id claim nothing. So two orders rarely wait for each other.
     ///
     /// # Errors
     /// `float_too_low`, with the first merchant whose last claim was granted too little, if any.
