@@ -1,13 +1,17 @@
 //! Finds the listed names that can match a name, so that only those are scored.
 //!
 //! Two words within n edits become equal if each loses at most n letters. So the index has each word under
-//! all such shortened forms. It finds exactly the matches that scoring every listed name would find.
+//! all such shortened forms. It finds exactly the matches that scoring every listed name would find,
+//! except that it reads no place after a company whose one word is a personal name too.
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::list::{Entry, List};
-use crate::name::{Name, Word};
-use crate::score::{score, word_cost};
+use crate::list::{Entry, Kind, List};
+use crate::name::{Name, Spelling, Word};
+use crate::score::{can_match, score, script_cost, word_cost};
+
+/// Up to this cost, a word counts as a form of a personal name.
+const PERSONAL_COST_MAX: usize = 5;
 
 /// It can be shared between threads.
 pub struct Screener<'a> {
@@ -19,6 +23,8 @@ pub struct Screener<'a> {
     by_sound: HashMap<String, Vec<usize>>,
     by_consonants: HashMap<String, Vec<usize>>,
     joins: HashMap<String, Vec<Place>>,
+    /// Words and joins by their outline: those in other scripts, then those in Arabic script.
+    by_outline: [HashMap<String, Vec<Spelled>>; 2],
 }
 
 /// The best of an entry's names.
@@ -37,6 +43,7 @@ struct Listed<'a> {
 
 /// A listed name, and a mask of its words.
 type Place = (usize, u64);
+type Spelled = (Spelling, Vec<Place>);
 
 impl<'a> Screener<'a> {
     #[must_use]
@@ -48,7 +55,7 @@ impl<'a> Screener<'a> {
         {
             let name = Name::new(text).expect("the list has checked its names");
             for (place, word) in name.words.iter().enumerate() {
-                let key = (word.text.clone(), word.role as u8, word.lacks_vowels);
+                let key = (word.spelling.clone(), word.role as u8, word.lacks_vowels);
                 let number = *known.entry(key).or_insert_with(|| {
                     words.push((word.clone(), Vec::new()));
                     words.len() - 1
@@ -61,7 +68,9 @@ impl<'a> Screener<'a> {
             names.push(Listed { entry, text, name });
         }
         let (by_shortened_sound, by_sound, by_consonants) = Default::default();
-        let mut all = Self { names, words, by_shortened_sound, by_sound, by_consonants, joins };
+        let by_outline = by_outline(&names);
+        let mut all =
+            Self { names, words, by_shortened_sound, by_sound, by_consonants, joins, by_outline };
         for (number, (word, _)) in all.words.iter().enumerate() {
             for form in shortened(word) {
                 all.by_shortened_sound.entry(form).or_default().push(number);
@@ -69,7 +78,29 @@ impl<'a> Screener<'a> {
             all.by_sound.entry(word.sound.clone()).or_default().push(number);
             all.by_consonants.entry(word.consonants.clone()).or_default().push(number);
         }
+        for number in 0..all.names.len() {
+            all.names[number].name.is_personal = all.is_personal(&all.names[number].name);
+        }
         all
+    }
+
+    /// A company "Victoria" with any place after it would flag everybody of that first name.
+    fn is_personal(&self, name: &Name) -> bool {
+        let [word] = name.words.as_slice() else { return false };
+        let mut places = self.alike(word, PERSONAL_COST_MAX).flatten();
+        places.any(|it| self.names[it.0].entry.kind == Kind::Person)
+    }
+
+    /// Where the words stand that differ from `word` by at most `cost_max`.
+    fn alike(&self, word: &Word, cost_max: usize) -> impl Iterator<Item = &[Place]> {
+        let forms = shortened(word);
+        let alike = forms.iter().filter_map(|it| self.by_shortened_sound.get(it));
+        let alike = alike.chain(self.by_consonants.get(&word.consonants));
+        let mut alike: Vec<_> = alike.flatten().copied().collect();
+        alike.sort_unstable();
+        alike.dedup();
+        alike.retain(|it| word_cost(word, &self.words[*it].0).is_some_and(|it| it <= cost_max));
+        alike.into_iter().map(|it| self.words[it].1.as_slice())
     }
 
     /// The entries with a score of at least `threshold`, the best first.
@@ -80,7 +111,7 @@ impl<'a> Screener<'a> {
         for group in partners.chunk_by(|one, other| one.0.0 == other.0.0) {
             let Listed { entry, text, name: listed } = &self.names[group[0].0.0];
             let (theirs, own) = group.iter().fold((0, 0), |all, it| (all.0 | it.0.1, all.1 | it.1));
-            if name.required & !own != 0 && listed.required & !theirs != 0 {
+            if !can_match(name, own, listed, theirs) {
                 continue;
             }
             let found = Match { entry, listed_name: text, score: score(name, listed, entry.kind) };
@@ -102,17 +133,7 @@ impl<'a> Screener<'a> {
         let mut add =
             |places: &[Place], own: u64| partners.extend(places.iter().map(|it| (*it, own)));
         for (place, word) in name.words.iter().enumerate() {
-            let forms = shortened(word);
-            let alike = forms.iter().filter_map(|it| self.by_shortened_sound.get(it));
-            let alike = alike.chain(self.by_consonants.get(&word.consonants));
-            let mut alike: Vec<_> = alike.flatten().copied().collect();
-            alike.sort_unstable();
-            alike.dedup();
-            for (other, places) in alike.into_iter().map(|it| &self.words[it]) {
-                if word_cost(word, other).is_some() {
-                    add(places, 1 << place);
-                }
-            }
+            self.alike(word, usize::MAX).for_each(|places| add(places, 1 << place));
             add(self.joins.get(&word.sound).map_or(&[], Vec::as_slice), 1 << place);
         }
         for join in &name.joins {
@@ -120,10 +141,40 @@ impl<'a> Screener<'a> {
                 add(&self.words[*number].1, join.mask);
             }
         }
+        for (spelling, own) in spellings(name) {
+            let alike = self.by_outline[usize::from(!spelling.is_arabic())].get(&spelling.outline);
+            for (other, places) in alike.into_iter().flatten() {
+                if script_cost(spelling, other).is_some() {
+                    add(places, own);
+                }
+            }
+        }
         // It merges the runs that are in order already.
         partners.sort_by_key(|it| it.0.0);
         partners
     }
+}
+
+/// The name's words and joins, each with its mask.
+fn spellings(name: &Name) -> impl Iterator<Item = (&Spelling, u64)> {
+    let words = name.words.iter().enumerate().map(|(place, it)| (&it.spelling, 1 << place));
+    words.chain(name.joins.iter().map(|it| (&it.spelling, it.mask)))
+}
+
+fn by_outline(names: &[Listed<'_>]) -> [HashMap<String, Vec<Spelled>>; 2] {
+    let (mut all, mut known) = (<[HashMap<_, Vec<Spelled>>; 2]>::default(), HashMap::new());
+    for (number, listed) in names.iter().enumerate() {
+        for (spelling, mask) in spellings(&listed.name) {
+            let alike =
+                all[usize::from(spelling.is_arabic())].entry(spelling.outline.clone()).or_default();
+            let place = *known.entry(spelling).or_insert_with(|| {
+                alike.push((spelling.clone(), Vec::new()));
+                alike.len() - 1
+            });
+            alike[place].1.push((number, mask));
+        }
+    }
+    all
 }
 
 /// The word's sound, and all that is left of it without up to [`Word::edits_max`] letters.

@@ -7,8 +7,10 @@
 //! Scores are integers, so every machine finds the same matches.
 //! docs/compliance/sanctions.md has the measured errors.
 
+mod arabic;
 mod list;
 mod name;
+mod titles;
 mod vocabulary;
 
 mod index;

@@ -34,7 +34,7 @@ const SOUNDS: &[(&str, &str)] = &[
 
 /// Without its vowels, a first name can look like a legal form.
 pub(crate) fn is_optional(word: &str, lacks_vowels: bool) -> bool {
-    if lacks_vowels { ["bn", "bnt"].contains(&word) } else { OPTIONAL.contains(&word) }
+    if lacks_vowels { ["bn", "bnt", "abn", "al"].contains(&word) } else { OPTIONAL.contains(&word) }
 }
 
 /// The digits of a word that is a number.
@@ -57,7 +57,7 @@ pub(crate) fn sound(mut word: &str) -> String {
     sound
 }
 
-/// What Arabic and Hebrew script always write of a [`sound`]. Their letters for v and y are vowels too.
+/// What Hebrew script always writes of a [`sound`]. Its letters for v and y are vowels too.
 pub(crate) fn consonants(sound: &str) -> String {
     let mut consonants: String = sound.chars().filter(|it| !"aeiouv".contains(*it)).collect();
     if consonants.len() > 2 && consonants.ends_with('h') {

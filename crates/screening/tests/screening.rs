@@ -169,7 +169,7 @@ fn on_the_other_half_it_beats_both_baselines() {
 }
 
 #[test]
-fn at_most_20_of_1000_unlisted_people_are_flagged() {
+fn at_most_12_of_1000_unlisted_people_are_flagged() {
     let (Some(list), Some(people)) = (ofac(), rows("not-listed-people.csv")) else { return };
     assert_eq!((list.name_count(), people.len()), (20_886, 1_000));
     let (screener, began, mut flagged) = (Screener::new(&list), Instant::now(), 0);
@@ -180,7 +180,7 @@ fn at_most_20_of_1000_unlisted_people_are_flagged() {
         }
     }
     println!("{flagged} flagged in {:?}", began.elapsed());
-    assert!(flagged <= 20);
+    assert!(flagged <= 12);
 }
 
 #[test]
@@ -193,10 +193,110 @@ fn the_index_finds_what_scoring_every_name_finds() {
         let found = screener.screen(listed, 100);
         assert!(found.iter().any(|it| it.entry == *entry), "{:?}", entry.names);
     }
-    for text in pairs.iter().step_by(20).map(|it| &it["name1"]) {
+    let forms = [
+        "Mwalimu Viktor Zolotov",
+        "Bank Melli Iran Dubai",
+        "Islamic Republic of Iran Shipping L",
+        "عبدالرحمن ياسين",
+    ];
+    for text in pairs.iter().step_by(20).map(|it| it["name1"].as_str()).chain(forms) {
         let own = name(text);
         let alike = all.iter().filter(|it| score(&own, &it.1, it.0.kind) >= THRESHOLD_MIN);
         let found = screener.screen(&own, THRESHOLD_MIN).into_iter().map(|it| it.entry.number);
         assert_eq!(BTreeSet::from_iter(found), alike.map(|it| it.0.number).collect(), "{text}");
     }
+}
+
+#[test]
+fn places_cuts_and_titles_hide_nobody_and_flag_no_stranger() {
+    let list = list_of([
+        (1, "", "NORVEX MARITIME TRADING"),
+        (2, "", "HALVERTON PETROCHEMICAL ENGINEERING AND CONSTRUCTION"),
+        (3, "individual", "VORONTAL, Igor Pavlovich"),
+        (4, "individual", "AL-KARIMI, Samir Fadi Nabil"),
+        (5, "", "TELMAX"),
+        (6, "", "SAMIR"),
+        (7, "individual", "نور الدين منصور"),
+    ]);
+    let screener = Screener::new(&list);
+    for (entry, texts) in [
+        (Some(1), "Norvex Maritime Trading Ras Al Khaimah|Norvex (Hong Kong) Maritime Trading"),
+        (Some(2), "Halverton Petrochemical Engineering|The Halverton Petrochemical Enginee"),
+        (Some(3), "Herr Igor Vorontal|Mwalimu Igor Vorontal|Arq. Igor Worontal|Igor Vorontal-san"),
+        (Some(4), "سمير فادي نبيل الكريمي|السيد ﺳﻤﻴﺮ فـادي الكَريمي"),
+        (Some(5), "Telmax Dubai"),
+        (Some(7), "Noureddine Mansour|نورالدین منصور"),
+        (None, "Baltic Maritime Trading|Halverton Petrochemical|Telmax Foods Ltd|Samir Haddad"),
+        (None, "Herr Vorontal|Frau Olga Vorontal|Oleg Pavlovich Vorontal|سمير فؤاد نبيل الكرخي"),
+    ] {
+        for text in texts.split('|') {
+            let found = screener.screen(&name(text), THRESHOLD_DEFAULT);
+            assert_eq!(found.first().map(|it| it.entry.number), entry, "{text}");
+        }
+    }
+}
+
+/// From numbers, kinds and names.
+fn list_of(entries: impl IntoIterator<Item = (u32, &'static str, impl std::fmt::Display)>) -> List {
+    let rows = entries.into_iter().map(|it| format!("{},\"{}\",{},,,,,,,,,\n", it.0, it.2, it.1));
+    List::parse(String::from_iter(rows).as_bytes()).expect("a list")
+}
+
+/// `forms` must find the entries of their numbers. Change the matcher only with the even ones in view.
+fn assert_found(screener: &Screener<'_>, what: &str, percent: usize, forms: &[(u32, String)]) {
+    for (rest, half) in [(0, "tuning"), (1, "other")] {
+        let forms = Vec::from_iter(forms.iter().filter(|it| it.0 % 2 == rest));
+        let forms = forms.iter().step_by(forms.len().div_ceil(500));
+        let all = forms.len();
+        let found = forms.filter(|(number, text)| {
+            screener
+                .screen(&name(text), THRESHOLD_DEFAULT)
+                .iter()
+                .any(|it| it.entry.number == *number)
+        });
+        let found = found.count();
+        println!("{what}, {half} half: {found} of {all}");
+        assert!(found * 100 >= all * percent, "{what}");
+    }
+}
+
+#[test]
+fn listed_names_are_found_with_a_city_cut_or_with_a_title() {
+    let Some(list) = ofac() else { return };
+    let screener = Screener::new(&list);
+    let of =
+        |kind| list.entries().filter(move |it| it.kind == kind).map(|it| (it.number, &it.names[0]));
+    let cities = ["Dubai", "Hong Kong", "São Paulo", "Frankfurt am Main", "Москва"].iter().cycle();
+    let placed =
+        of(Kind::Organization).zip(cities).map(|(it, city)| (it.0, format!("{} {city}", it.1)));
+    assert_found(&screener, "city", 95, &Vec::from_iter(placed));
+    let long = of(Kind::Organization).filter(|it| it.1.chars().count() > 35);
+    let cut = long.map(|it| (it.0, it.1.chars().take(35).collect()));
+    assert_found(&screener, "cut", 95, &Vec::from_iter(cut));
+    // The matcher does not know the last two.
+    let titles = ["Herr", "Madame", "Dipl.-Ing.", "Señora", "Господин", "Arq.", "Mwalimu"];
+    let titled = of(Kind::Person).zip(titles.iter().cycle()).filter_map(|(it, title)| {
+        let (surname, given) = it.1.split_once(", ")?;
+        Some((it.0, format!("{title} {} {surname}", given.split(' ').next()?)))
+    });
+    assert_found(&screener, "title", 95, &Vec::from_iter(titled));
+}
+
+#[test]
+fn the_arabic_spellings_of_the_un_find_its_latin_names() {
+    let Some(path) = needs::shared("data/published/sanctions/un.xml") else { return };
+    let (mut latin, mut arabic) = (Vec::new(), Vec::new());
+    let xml = std::fs::read_to_string(path).unwrap();
+    for person in xml.split("</INDIVIDUAL>").filter(|it| it.contains("<INDIVIDUAL>")) {
+        let field = |tag| person.split_once(&format!("<{tag}>"))?.1.split('<').next();
+        let number = field("DATAID").unwrap().parse().unwrap();
+        let parts = ["FIRST_NAME", "SECOND_NAME", "THIRD_NAME", "FOURTH_NAME"].map(field);
+        let words = parts.into_iter().flatten().flat_map(str::split_whitespace);
+        latin.push((number, "individual", Vec::from_iter(words).join(" ")));
+        let original = field("NAME_ORIGINAL_SCRIPT").unwrap_or_default();
+        if original.contains(|it| matches!(it, '\u{600}'..='\u{6ff}')) {
+            arabic.push((number, original.to_owned()));
+        }
+    }
+    assert_found(&Screener::new(&list_of(latin)), "Arabic", 75, &arabic);
 }
