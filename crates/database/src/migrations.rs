@@ -9,7 +9,7 @@ use sqlx::{AnyConnection, AssertSqlSafe, Executor as _, SqlSafeStr as _};
 
 use crate::error::{Error, Result, file_damage};
 
-pub(crate) const MIGRATIONS: [(&str, &str); 13] = [
+pub(crate) const MIGRATIONS: [(&str, &str); 14] = [
     ("base", include_str!("../migrations/1-base.sql")),
     ("names", include_str!("../migrations/2-names.sql")),
     ("texts", include_str!("../migrations/3-texts.sql")),
@@ -23,6 +23,7 @@ pub(crate) const MIGRATIONS: [(&str, &str); 13] = [
     ("between institutions", include_str!("../migrations/11-between-institutions.sql")),
     ("withdrawal events", include_str!("../migrations/12-withdrawal-events.sql")),
     ("withdrawal proofs", include_str!("../migrations/13-withdrawal-proofs.sql")),
+    ("live screening", include_str!("../migrations/14-live-screening.sql")),
 ];
 
 /// The server ends the session of a client that vanishes during a migration, and nobody queues behind
@@ -76,9 +77,12 @@ fn failure(error: &MigrateError) -> Error {
     damage.unwrap_or_else(|| Error::Failed(error.to_string()))
 }
 
-/// Comments and layout are left out, so that they are no part of the checksum.
+/// Comments and layout are left out, so that they are no part of the checksum. So is a line that is
+/// marked for the other database.
 fn in_dialect(text: &str, is_postgres: bool) -> String {
-    let code = text.lines().map(|line| line.split_once("--").map_or(line, |it| it.0));
+    let mark = if is_postgres { "-- only SQLite" } else { "-- only PostgreSQL" };
+    let lines = text.lines().filter(|line| !line.trim_end().ends_with(mark));
+    let code = lines.map(|line| line.split_once("--").map_or(line, |it| it.0));
     let text = code.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ");
     if is_postgres {
         // Text is ordered by its bytes, as in SQLite.

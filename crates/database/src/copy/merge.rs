@@ -15,6 +15,7 @@ pub(super) const REPLACES: &[(&str, &str)] = &[
     ("profiles", "(excluded.erased, excluded.origin) > (kept.erased, kept.origin)"),
     ("payment_texts", "excluded.is_erased > kept.is_erased"),
     ("reference_texts", "excluded.is_erased > kept.is_erased"),
+    ("screening_freezes", "excluded.version > kept.version"),
     ("screening_hits", "(excluded.is_erased, excluded.decided) > (kept.is_erased, kept.decided)"),
     ("withdrawals", "excluded.sent IS NOT NULL AND kept.sent IS NULL"),
 ];

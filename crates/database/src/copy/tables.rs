@@ -53,7 +53,7 @@ pub(super) async fn list(sqlite: &mut AnyConnection) -> Result<Vec<Table>> {
     let names = sql!(
         "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'index_*' \
          AND name NOT GLOB 'sqlite_*' AND name NOT IN ('leases', 'spools', '_sqlx_migrations') \
-         ORDER BY name"
+         AND name NOT IN ('screening_editions', 'screening_queue') ORDER BY name"
     );
     let mut tables = Vec::new();
     for row in step(sqlite, names).await?.rows {
