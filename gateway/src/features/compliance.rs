@@ -5,6 +5,7 @@ pub mod fetch;
 pub mod hits;
 pub mod policies;
 pub(crate) mod routes;
+pub mod screening;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use tributary_csv::{
     ByteRecord, COLUMNS_MAX, Encoding, Header, Rows, StringRecord, Text, is_blank, parse_encoding,
     shown,
 };
-use tributary_database::names::ProfileKey;
+use tributary_gateway::compliance::screening::subjects::{Subject, plain, words};
 
 use super::name_columns::{self, NameColumns};
 
@@ -28,15 +28,6 @@ pub struct FileOptions {
     /// The file's encoding if it is neither UTF-8 nor UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME", requires = "file", value_parser = parse_encoding)]
     encoding: Option<&'static Encoding>,
-}
-
-/// One name to screen.
-pub struct Subject {
-    pub profile: Option<ProfileKey>,
-    pub customer: Option<String>,
-    pub name: String,
-    /// In its file.
-    pub line: Option<u64>,
 }
 
 pub struct NamesFile<R> {
@@ -156,19 +147,6 @@ impl<R: Read> NamesFile<R> {
         let subject = |name| Subject { profile: None, customer: customer.clone(), name, line };
         names.into_iter().map(subject).collect()
     }
-}
-
-/// Two names of a customer with the same words are screened once, to avoid a duplicate hit.
-pub fn words(name: &str) -> Vec<String> {
-    let words = name.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty());
-    let mut words: Vec<_> = words.map(str::to_lowercase).collect();
-    words.sort_unstable();
-    words
-}
-
-/// Without control characters, which a terminal would obey.
-pub fn plain(text: &str) -> String {
-    text.replace(char::is_control, " ").trim().to_owned()
 }
 
 #[cfg(test)]

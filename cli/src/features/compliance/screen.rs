@@ -9,13 +9,14 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
 use tributary_client::{AccountClass, TimeMs, wall_clock};
 use tributary_database::Database;
-use tributary_database::names::{Filter, Profile, ProfileKey, is_derived};
-use tributary_database::screening::{Hit, HitId, HitState, Listed};
+use tributary_database::names::Filter;
+use tributary_database::screening::{Hit, HitState};
+use tributary_gateway::compliance::screening::subjects::{Subject, hit, plain, subjects_of};
 use tributary_screening::{
-    LIST_BYTES_MAX, List, Match, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN,
+    LIST_BYTES_MAX, List, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN,
 };
 
-use super::names_file::{FileOptions, NamesFile, Subject, plain, words};
+use super::names_file::{FileOptions, NamesFile};
 use super::{ACTOR, hits};
 use crate::exit::tell;
 use crate::output::Format;
@@ -214,65 +215,5 @@ impl Run<'_> {
         tell(&format!("Screened {summary}."));
         ensure!(skipped == 0, "{skipped} names could not be screened");
         Ok(if count == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-    }
-}
-
-/// Empty if the profile has no name, or only the hash of one.
-fn subjects_of((key, profile): &(ProfileKey, Profile)) -> Vec<Subject> {
-    let has_text = profile.name_text.is_some() || profile.name.is_some_and(|it| !is_derived(&it));
-    let account = profile.name_as_sent().filter(|_| has_text);
-    let customer =
-        profile.name.map(|it| it.to_string()).or_else(|| profile.id.map(|it| it.to_string()));
-    let subject = |name| Subject {
-        profile: Some(*key),
-        customer: customer.clone(),
-        name: plain(name),
-        line: None,
-    };
-    stored_names(profile.display_name.as_deref(), account).into_iter().map(subject).collect()
-}
-
-/// A display name can be a nickname, so an account name of several words is screened as well.
-fn stored_names<'a>(display: Option<&'a str>, account: Option<&'a str>) -> Vec<&'a str> {
-    let is_further = |name: &&str| {
-        let own = words(name);
-        let count = own.iter().filter(|it| it.chars().all(char::is_alphabetic)).count();
-        display.is_none_or(|it| count > 1 && own != words(it))
-    };
-    display.into_iter().chain(account.filter(is_further)).collect()
-}
-
-fn hit(subject: &Subject, Match { entry, listed_name, score }: &Match<'_>, found: TimeMs) -> Hit {
-    let Subject { profile, customer, name, .. } = subject;
-    Hit {
-        id: HitId::of(*profile, customer.as_deref(), name, &entry.fingerprint()),
-        profile: *profile,
-        customer: customer.clone(),
-        name: Some(name.clone()),
-        listed: Listed {
-            entry: entry.number,
-            name: (*listed_name).to_owned(),
-            main_name: entry.names[0].clone(),
-            kind: entry.kind.as_str().to_owned(),
-            programs: entry.programs.clone(),
-            remarks: entry.remarks.clone(),
-        },
-        score: (*score).into(),
-        found,
-        state: HitState::Open,
-        decision: None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_nickname_does_not_hide_the_account_name() {
-        assert_eq!(stored_names(Some("bo60"), Some("Bo Lind")), ["bo60", "Bo Lind"]);
-        assert_eq!(stored_names(Some("Bo Lind"), Some("bo-lind")), ["Bo Lind"]);
-        assert_eq!(stored_names(Some("Bo Lind"), Some("customer-7")), ["Bo Lind"]);
-        assert_eq!(stored_names(None, Some("bo")), ["bo"]);
     }
 }

@@ -1,0 +1,3 @@
+//! Screens names against sanctions lists.
+
+pub mod subjects;
