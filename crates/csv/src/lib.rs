@@ -2,10 +2,13 @@
 //!
 //! [`Text`] finds the encoding, the delimiter and the header. [`Rows`] then reads each row with its
 //! line number, in bounded memory. It fails where a plain CSV reader would silently lose rows.
+//! The same data also come as [`xml`], or in an [`archive`].
 
+pub mod archive;
 mod quoting;
 mod rows;
 mod text;
+pub mod xml;
 
 pub use csv::{ByteRecord, StringRecord};
 pub use encoding_rs::Encoding;

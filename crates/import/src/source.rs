@@ -8,7 +8,6 @@ mod foreign;
 mod header;
 mod text;
 mod workbook;
-mod xml;
 
 use std::io::{self, Cursor, Read};
 
@@ -16,8 +15,9 @@ use csv::StringRecord;
 use encoding_rs::Encoding;
 use flate2::read::MultiGzDecoder;
 use thiserror::Error;
+use tributary_csv::archive::{Limited, is_zip};
 pub use tributary_csv::parse_encoding;
-use tributary_csv::{HEAD_BYTES, LineError, Text, is_blank};
+use tributary_csv::{HEAD_BYTES, LineError, Text, is_blank, xml};
 pub(crate) use tributary_csv::{shown, trimmed};
 
 use self::archive::Content;
@@ -116,7 +116,7 @@ fn unpack(
     if head.starts_with(b"\x1f\x8b") {
         (head, source) = peek(Box::new(MultiGzDecoder::new(source)))?;
     }
-    if archive::is_zip(&head) {
+    if is_zip(&head) {
         let bytes = archive::load(source)?;
         let mut zip = archive::open(&bytes)?;
         return match archive::content(&zip)? {
@@ -131,7 +131,7 @@ fn unpack(
         return Err(refusal);
     }
     let encoding = form.encoding.or_else(|| xml::declared_encoding(&head));
-    let decoded = Text::new(Limited { source, left: FILE_BYTES_MAX }, encoding)?;
+    let decoded = Text::new(Limited::new(source, FILE_BYTES_MAX), encoding)?;
     let head = decoded.head().to_vec();
     if head.trim_ascii().is_empty() && (head.len() as u64) < HEAD_BYTES {
         return Err(FileError::Empty);
@@ -152,19 +152,5 @@ fn peek<'a>(mut source: Box<dyn Read + 'a>) -> io::Result<(Vec<u8>, Box<dyn Read
 }
 
 pub(crate) fn too_large() -> io::Error {
-    io::Error::other(format!("it has more than {FILE_BYTES_MAX} bytes; divide it"))
-}
-
-/// Fails where [`Read::take`] would end without a word.
-struct Limited<R> {
-    source: R,
-    left: u64,
-}
-
-impl<R: Read> Read for Limited<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.source.read(buffer)?;
-        self.left = self.left.checked_sub(count as u64).ok_or_else(too_large)?;
-        Ok(count)
-    }
+    tributary_csv::archive::too_large(FILE_BYTES_MAX)
 }

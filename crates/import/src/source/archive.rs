@@ -2,6 +2,7 @@
 
 use std::io::{Cursor, Read};
 
+use tributary_csv::archive::is_of_a_person;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
@@ -25,10 +26,6 @@ pub enum Content {
     Workbook,
     /// With its index in the zip.
     File(usize),
-}
-
-pub fn is_zip(head: &[u8]) -> bool {
-    head.starts_with(b"PK\x03\x04") || head.starts_with(b"PK\x05\x06")
 }
 
 /// A zip is read from its end, so it is held in memory.
@@ -79,14 +76,6 @@ pub fn content(zip: &Zip<'_>) -> Result<Content, FileError> {
             )))
         }
     }
-}
-
-/// Neither a folder, nor what macOS and Windows put beside a file.
-fn is_of_a_person(name: &str) -> bool {
-    let last = name.rsplit('/').next().unwrap_or(name);
-    !matches!(last, "" | ".DS_Store" | "Thumbs.db" | "desktop.ini")
-        && !last.starts_with("._")
-        && !name.starts_with("__MACOSX/")
 }
 
 /// Its reader fails at the end if the checksum is wrong.

@@ -8,11 +8,11 @@ mod entry;
 use std::io::Read;
 
 use csv::StringRecord;
+use tributary_csv::xml::{self, Step};
 
 use self::element::Element;
 use self::entry::{COLUMNS, Entry, Seen};
 use super::header::Search;
-use super::xml::{self, Step};
 use super::{FileError, Sink};
 use crate::bookings::identity::Form;
 use crate::map::Map;
@@ -54,7 +54,7 @@ pub fn read(source: impl Read, map: &Map, sink: &mut dyn Sink) -> Result<Vec<Str
     }
     sink.header(&header)?;
     let mut place = Place::default();
-    xml::walk(source, &mut |step| match step {
+    xml::walk::<FileError>(source, &mut |step| match step {
         Step::Start { path, line, tag } => {
             place.currency = xml::attribute(tag, line, "Ccy")?;
             place.begin(path, line)

@@ -1,9 +1,10 @@
 //! The hidden rows of a sheet. The reader of cells does not tell them.
 
+use tributary_csv::xml::{self, Step};
+
 use super::damaged;
 use crate::source::FileError;
 use crate::source::archive::{self, Zip};
-use crate::source::xml::{self, Step};
 
 /// The numbers of the rows, ascending.
 pub fn rows(bytes: &[u8], sheet: &str) -> Result<Vec<u32>, FileError> {
@@ -66,7 +67,7 @@ fn walk(
     let (index, _) = found.ok_or_else(|| damaged(format_args!("{part} is missing")))?;
     let walked = xml::walk(archive::file(zip, index)?, &mut |step| match step {
         Step::Start { path, line, tag } if path.rsplit('/').next() == Some(element) => {
-            take(&|name| xml::attribute(tag, line, name))
+            take(&|name| Ok(xml::attribute(tag, line, name)?))
         }
         _ => Ok(()),
     });

@@ -8,10 +8,10 @@ use quick_xml::Reader;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 
-use super::FileError;
-use crate::limits::{CELL_BYTES_MAX, ROW_BYTES_MAX};
+use crate::{CELL_BYTES_MAX, LineError, ROW_BYTES_MAX};
 
 const PATH_BYTES_MAX: usize = 1_024;
+const ATTRIBUTES_MAX: usize = 64;
 
 /// A path has the names of an element and of those around it, without namespaces: `/a/b`.
 pub enum Step<'a> {
@@ -19,10 +19,10 @@ pub enum Step<'a> {
     End { path: &'a str, text: &'a str },
 }
 
-pub fn walk(
+pub fn walk<E: From<LineError>>(
     source: impl Read,
-    take: &mut dyn FnMut(Step<'_>) -> Result<(), FileError>,
-) -> Result<(), FileError> {
+    take: &mut dyn FnMut(Step<'_>) -> Result<(), E>,
+) -> Result<(), E> {
     let lines = Lines { source: BufReader::new(source), line: 1, event_bytes: 0 };
     let (mut reader, mut buffer) = (Reader::from_reader(lines), Vec::new());
     reader.config_mut().expand_empty_elements = true;
@@ -31,7 +31,7 @@ pub fn walk(
         buffer.clear();
         reader.get_mut().event_bytes = 0;
         let line = reader.get_ref().line;
-        let wrong = |error: &dyn Display| bad_xml(line, error);
+        let wrong = |error: &dyn Display| E::from(bad_xml(line, error));
         match reader.read_event_into(&mut buffer).map_err(|error| wrong(&error))? {
             Event::Start(tag) => {
                 path.extend(["/", tag.local_name().into_inner()]);
@@ -62,7 +62,7 @@ pub fn walk(
 }
 
 /// The value of a tag's attribute, by its name without a namespace.
-pub fn attribute(tag: &BytesStart<'_>, line: u32, name: &str) -> Result<Option<String>, FileError> {
+pub fn attribute(tag: &BytesStart<'_>, line: u32, name: &str) -> Result<Option<String>, LineError> {
     for attribute in tag.attributes() {
         let attribute = attribute.map_err(|error| bad_xml(line, &error))?;
         if attribute.key.local_name().into_inner() == name {
@@ -73,8 +73,24 @@ pub fn attribute(tag: &BytesStart<'_>, line: u32, name: &str) -> Result<Option<S
     Ok(None)
 }
 
-fn bad_xml(line: u32, error: &dyn Display) -> FileError {
-    FileError::at(line, format!("bad XML: {error}"))
+/// The names and values of a tag's attributes, without namespaces and their declarations.
+pub fn attributes(tag: &BytesStart<'_>, line: u32) -> Result<Vec<(String, String)>, LineError> {
+    let mut all = Vec::new();
+    for (count, attribute) in tag.attributes().enumerate() {
+        let attribute = attribute.map_err(|error| bad_xml(line, &error))?;
+        if count == ATTRIBUTES_MAX {
+            return Err(bad_xml(line, &format!("a tag has more than {ATTRIBUTES_MAX} attributes")));
+        } else if attribute.key.as_namespace_binding().is_none() {
+            let value = quick_xml::escape::unescape(&attribute.value);
+            let value = value.map_err(|error| bad_xml(line, &error))?.into_owned();
+            all.push((attribute.key.local_name().into_inner().to_owned(), value));
+        }
+    }
+    Ok(all)
+}
+
+fn bad_xml(line: u32, error: &dyn Display) -> LineError {
+    LineError::at(line, format!("bad XML: {error}"))
 }
 
 /// The encoding in the first line of an XML file that can be read as ASCII.
