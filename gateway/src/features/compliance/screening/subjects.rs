@@ -3,7 +3,7 @@
 use tributary_client::TimeMs;
 use tributary_database::names::{Profile, ProfileKey, is_derived};
 use tributary_database::screening::{Hit, HitId, HitState, Listed};
-use tributary_screening::Match;
+use tributary_screening::Found;
 
 /// One name to screen.
 #[derive(Clone)]
@@ -44,12 +44,13 @@ fn stored_names<'a>(display: Option<&'a str>, account: Option<&'a str>) -> Vec<&
 #[must_use]
 pub fn hit(
     subject: &Subject,
-    Match { entry, listed_name, score }: &Match<'_>,
+    Found { party, listed_name, score, .. }: &Found<'_>,
     found: TimeMs,
 ) -> Hit {
     let Subject { profile, customer, name, .. } = subject;
+    let entry = &party.entry;
     Hit {
-        id: HitId::of(*profile, customer.as_deref(), name, &entry.fingerprint()),
+        id: HitId::of(*profile, customer.as_deref(), name, &party.fingerprint),
         profile: *profile,
         customer: customer.clone(),
         name: Some(name.clone()),
