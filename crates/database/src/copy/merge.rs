@@ -16,6 +16,7 @@ pub(super) const REPLACES: &[(&str, &str)] = &[
     ("payment_texts", "excluded.is_erased > kept.is_erased"),
     ("reference_texts", "excluded.is_erased > kept.is_erased"),
     ("screening_freezes", "excluded.version > kept.version"),
+    ("remittances", "excluded.content IS NULL AND kept.content IS NOT NULL"),
     ("screening_hits", "(excluded.is_erased, excluded.decided) > (kept.is_erased, kept.decided)"),
     ("withdrawals", "excluded.sent IS NOT NULL AND kept.sent IS NULL"),
 ];
@@ -37,5 +38,6 @@ pub(super) fn missed_erasure(account: &[u8]) -> Vec<Sql> {
     let sides = ["WHERE is_erased = 0 AND account = ?", "WHERE other <> account AND other = ?"];
     let all =
         updates.map(|update| sides.map(|side| sql!(update).and(sql!(side, account.to_vec()))));
-    all.into_iter().flatten().collect()
+    let update = "UPDATE remittances SET content = NULL WHERE account = ? OR payer = ?";
+    all.into_iter().flatten().chain([sql!(update, account.to_vec(), account.to_vec())]).collect()
 }

@@ -7,7 +7,7 @@ use tributary_types::{AccountId, PaymentId, Reference, TimeMs};
 use super::attached::KEY_KEPT_MS;
 use super::{LOCK, ReferenceKey, STATEMENT_ROWS_MAX, Subject, among, references};
 use crate::connection::Transaction;
-use crate::sql::sql;
+use crate::sql::{Sql, sql};
 use crate::{Database, Result};
 
 /// The ledger's limit for a split or transaction.
@@ -20,6 +20,7 @@ impl Database {
     /// the ledger's payments with that id. Returns whether the id is known.
     pub async fn erase_payment_texts(&self, id: PaymentId, recorded: &[Subject]) -> Result<bool> {
         let had_document = self.erase_iso_documents(|| sql!("payment = ?", id)).await?;
+        let had_remittance = self.erase_remittances(|| sql!("payment = ?", id)).await?;
         let mut transaction = self.begin().await?;
         transaction.lock(LOCK).await?;
         let mut keys: BTreeSet<_> = recorded.iter().map(Subject::reference_key).collect();
@@ -28,7 +29,7 @@ impl Database {
             let submissions = with_repetitions(&mut transaction, row.get(0)?).await?;
             keys.extend(erase_submissions(&mut transaction, &submissions).await?);
         }
-        let is_known = had_document || !keys.is_empty();
+        let is_known = had_document || had_remittance || !keys.is_empty();
         keys.retain(ReferenceKey::may_have_text);
         for key in keys {
             let statement = sql!(references::INSERT).and(key.erased_row()).and(sql!(
@@ -54,7 +55,22 @@ impl Database {
                 after = self.erase_some_references(whose, customer, last).await?;
             }
         }
+        for whose in ["account = ?", "payer = ?"] {
+            self.erase_remittances(|| sql!(whose, customer)).await?;
+        }
         self.erase_iso_documents(|| sql!("account = ?", customer)).await.map(drop)
+    }
+
+    /// Returns whether there was one.
+    async fn erase_remittances(&self, whose: impl Fn() -> Sql) -> Result<bool> {
+        let update = "UPDATE remittances SET content = NULL WHERE (payment, payer, account) IN \
+                      (SELECT payment, payer, account FROM remittances WHERE content IS NOT NULL AND";
+        let some = || sql!(update).and(whose()).and(sql!("LIMIT ?)", TRANSACTION_ROWS_MAX));
+        let mut has_erased = false;
+        while self.execute(some()).await? > 0 {
+            has_erased = true;
+        }
+        Ok(has_erased)
     }
 
     /// Returns whether there may be more.

@@ -11,26 +11,29 @@ use crate::{Database, Result};
 const STEP_ROWS: u32 = 2_000;
 
 impl Database {
-    /// Deletes the descriptions and metadata of payments before this time, and the references that
-    /// no payment has brought since.
+    /// Deletes the descriptions, metadata and remittances of payments before this time, and the
+    /// references that no payment has brought since.
     pub async fn prune_texts(&self, before: TimeMs) -> Result<()> {
-        let start = TimeMs::default();
-        self.prune("reference_texts", "stored_at", [start, before], delete_references).await?;
-        let ids = [start, before].map(|time| PaymentId::of_bits(time, 0));
-        self.prune("payment_texts", "id", ids, delete_attached).await
+        let times = [TimeMs::default(), before];
+        self.prune("reference_texts WHERE is_erased = 0", "stored_at", times, delete_references)
+            .await?;
+        self.prune("remittances WHERE content IS NOT NULL", "received", times, delete_remittances)
+            .await?;
+        let ids = times.map(|time| PaymentId::of_bits(time, 0));
+        self.prune("payment_texts WHERE is_erased = 0", "id", ids, delete_attached).await
     }
 
     /// Walks along an indexed column, so that it meets the rows that stay only once.
     async fn prune<T: ToValue + FromColumn + Copy + Ord>(
         &self,
-        table: &'static str,
+        unerased_rows: &'static str,
         column: &'static str,
         [mut after, end]: [T; 2],
         delete: fn(T, T) -> Vec<Sql>,
     ) -> Result<()> {
         while after < end {
             let query = Sql::of_schema(format!(
-                "SELECT {column} FROM {table} WHERE is_erased = 0 AND {column} > ? \
+                "SELECT {column} FROM {unerased_rows} AND {column} > ? \
                  ORDER BY {column} LIMIT 1 OFFSET {STEP_ROWS}"
             ));
             let last = match self.row(query.with(&after)).await? {
@@ -60,6 +63,12 @@ fn delete_references(after: TimeMs, last: TimeMs) -> Vec<Sql> {
         after,
         last
     )]
+}
+
+fn delete_remittances(after: TimeMs, last: TimeMs) -> Vec<Sql> {
+    let delete =
+        "DELETE FROM remittances WHERE content IS NOT NULL AND received > ? AND received <= ?";
+    vec![sql!(delete, after, last)]
 }
 
 fn delete_attached(after: PaymentId, last: PaymentId) -> Vec<Sql> {

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use tributary_database::Database;
 use tributary_database::texts::Execution::{Executed, NotExecuted, Repeated};
 use tributary_database::texts::{
-    Attachment, Execution, Metadata, ReferenceText, Spool, Subject, TextChanges, Texts,
+    Attachment, Execution, Metadata, ReferenceText, Remittance, Spool, Subject, TextChanges, Texts,
 };
 use tributary_database::withdrawals::{WithdrawalContent, WithdrawalRow};
 use tributary_types::{
@@ -289,4 +289,29 @@ async fn retention(db: &Database) {
     }
     assert_eq!(described(db, young).await, "young");
     assert_eq!((found(db, "aged").await, found(db, "young").await), (1, 1));
+}
+
+#[test]
+fn a_remittance_belongs_to_one_payment_until_it_is_erased_or_old() {
+    crate::on_both(async |db: Database| {
+        let told = Remittance { lines: vec!["Invoice 77".to_owned()], ..Remittance::default() };
+        let all =
+            [("ann", "shop"), ("ann", "ben"), ("ben", "shop"), ("ann", "eve"), ("eve", "ben")]
+                .map(|(payer, payee)| subject(payer, payee));
+        for it in &all[..4] {
+            db.add_remittance(it.id, it.payer, it.payee, &told).await.unwrap();
+        }
+        let same_id = [all[0], Subject { payer: account("eve"), ..all[0] }];
+        assert_eq!(db.remittances(&same_id).await.unwrap(), [Some(told.clone()), None]);
+
+        assert!(db.erase_payment_texts(all[0].id, &[]).await.unwrap());
+        db.erase_customer_texts(account("ben"), TimeMs::new(DAY_MS + 1)).await.unwrap();
+        for it in &all {
+            db.add_remittance(it.id, it.payer, it.payee, &told).await.unwrap();
+        }
+        for (before, left) in [(DAY_MS - 1, Some(told)), (DAY_MS + 1, None)] {
+            db.prune_texts(TimeMs::new(before)).await.unwrap();
+            assert_eq!(db.remittances(&all).await.unwrap(), [None, None, None, left, None]);
+        }
+    });
 }
