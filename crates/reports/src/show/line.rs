@@ -5,7 +5,7 @@ use tributary_client::{
     AccountId, Amount, AskError, AssetEntry, AssetId, ChainId, Client, LegRole, Link, Money,
     Movement, MovementKind, Position,
 };
-use tributary_database::texts::Texts;
+use tributary_database::texts::{Remittance, Texts};
 
 use crate::show::times::iso;
 use crate::stores::texts;
@@ -24,6 +24,8 @@ pub struct Line {
     pub other_end: Option<OtherEnd>,
     /// Only for a leg of a transaction or reversal, and not through an old router.
     pub role: Option<LegRole>,
+    /// Only for a credit in a camt.053.
+    pub(crate) remittance: Option<Remittance>,
     gross_and_fee: Option<(Money, Money)>,
     #[doc(hidden)]
     pub shown_type: String,
@@ -124,6 +126,7 @@ impl Line {
         let client = labels.client();
         Ok(Self {
             role,
+            remittance: None,
             gross_and_fee: parts.map(|it| (client.money(it.0, asset), client.money(it.1, asset))),
             counterparty_name: name.map(str::to_owned),
             texts: Texts::of_block(&movement.entry.payment.reference),

@@ -147,7 +147,7 @@ impl StatementFile {
                 _ => None,
             };
             let period = from.unwrap_or_default().min(end)..end;
-            let (source, summary) = Source::open(labels, account, period, texts).await?;
+            let (source, summary) = Source::open(labels, account, period, format, texts).await?;
             let period = from.unwrap_or(client.genesis().created).min(end)..end;
             let debt = match format {
                 Format::Table => Box::pin(client.debt_at(account, end)).await?,

@@ -6,6 +6,8 @@
 use std::io::{self, Write};
 
 use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wall_clock};
+use tributary_database::texts::Remittance;
+use uuid::Uuid;
 
 use super::{Line, Summary, TEXTS_MISSING, WriteError, Writer};
 use crate::OtherEnd;
@@ -60,8 +62,37 @@ impl<W: Write> Camt<W> {
         self.0.close("AmtDtls/CntrValAmt")
     }
 
+    fn references(&mut self, line: &Line) -> io::Result<()> {
+        let payment = &line.movement.entry.payment;
+        let id = match &line.remittance {
+            Some(it) => printable(it.end_to_end_id.as_deref().unwrap_or_default()),
+            None => payment.reference.to_string(),
+        };
+        self.0.text("EndToEndId", if id.is_empty() { "NOTPROVIDED" } else { &id })?;
+        if line.remittance.is_some() {
+            self.0.text("UETR", &Uuid::from_bytes(payment.reference.0).to_string())?;
+        }
+        self.0.text("TxId", &payment_id(payment.id))
+    }
+
+    fn remittance(&mut self, remittance: &Remittance) -> io::Result<()> {
+        if remittance.lines.is_empty() && remittance.references.is_empty() {
+            return Ok(());
+        }
+        self.0.open("RmtInf")?;
+        for text in &remittance.lines {
+            self.0.text("Ustrd", &printable(text))?;
+        }
+        for reference in &remittance.references {
+            self.0.text("Strd/CdtrRefInf/Ref", &printable(reference))?;
+        }
+        self.0.close("RmtInf")
+    }
+
     fn texts(&mut self, line: &Line) -> io::Result<()> {
-        if let Some(text) = &line.texts.reference_text {
+        if let Some(remittance) = &line.remittance {
+            self.remittance(remittance)?;
+        } else if let Some(text) = &line.texts.reference_text {
             self.0.open("RmtInf")?;
             for part in Vec::from_iter(printable(text).chars()).chunks(LINE_CHARACTERS_MAX) {
                 self.0.text("Ustrd", &String::from_iter(part))?;
@@ -108,9 +139,8 @@ impl<W: Write> Writer for Camt<W> {
     }
 
     fn movement(&mut self, summary: &Summary, line: &Line, _: Balance) -> io::Result<()> {
-        let (movement, payment) = (&line.movement, &line.movement.entry.payment);
-        let (time, reference) =
-            (summary.zone.iso(movement.entry.time), payment.reference.to_string());
+        let movement = &line.movement;
+        let time = summary.zone.iso(movement.entry.time);
         // Importers drop entries whose reference they know. A position is unique in its epoch; a
         // payment id only on its chain.
         let (chain, position) = (movement.chain, movement.entry.position);
@@ -125,13 +155,13 @@ impl<W: Write> Writer for Camt<W> {
         self.0.text("AcctSvcrRef", &place)?;
         self.0.text("BkTxCd/Prtry/Cd", line.words.type_field)?;
         self.0.open("NtryDtls/TxDtls/Refs")?;
-        self.0.text("EndToEndId", if reference.is_empty() { "NOTPROVIDED" } else { &reference })?;
-        self.0.text("TxId", &payment_id(payment.id))?;
+        self.references(line)?;
         self.0.close("Refs")?;
         self.amounts(summary, line)?;
         let party = if movement.change.is_negative() { "Cdtr" } else { "Dbtr" };
         self.0.open("RltdPties")?;
-        self.0.text(&format!("{party}/Pty/Nm"), &line.counterparty)?;
+        let name = line.remittance.as_ref().and_then(|it| it.debtor_name.as_deref()).map(printable);
+        self.0.text(&format!("{party}/Pty/Nm"), name.as_ref().unwrap_or(&line.counterparty))?;
         self.0.text(&format!("{party}Acct/Id/Othr/Id"), &account_id(movement.counterparty))?;
         if let Some(end) = &line.other_end {
             self.0.text(&format!("Ultmt{party}/Pty/Nm"), &end.label)?;

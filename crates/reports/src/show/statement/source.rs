@@ -7,10 +7,10 @@ use tributary_client::{
     AccountClass, AccountId, AccountStatement, AskError, Balance, CustomerStatement, Movement,
     StatementError, TimeMs,
 };
-use tributary_database::Database;
-use tributary_database::texts::{Subject, Texts};
+use tributary_database::texts::{Remittance, Subject, Texts};
+use tributary_database::{Database, Error};
 
-use super::{Summary, Sums, WriteError};
+use super::{Format, Summary, Sums, WriteError};
 use crate::actions::withdrawals::Withdrawals;
 use crate::show::line::{self, read_other_end};
 use crate::show::times::Zone;
@@ -36,6 +36,7 @@ pub(super) struct Source {
     pub(super) labels: Labels,
     texts: Option<TextSource>,
     movements: Movements,
+    format: Format,
     /// After one failure, no further page waits for the database.
     has_failed: bool,
     /// The same for the ledger's check of withdrawals.
@@ -52,6 +53,7 @@ impl Source {
         mut labels: Labels,
         account: AccountId,
         period: Range<TimeMs>,
+        format: Format,
         texts: Option<TextSource>,
     ) -> Result<(Self, Summary), WriteError> {
         let client = labels.client().clone();
@@ -94,7 +96,7 @@ impl Source {
             lacks_texts: false,
         };
         let has_failed = texts.as_ref().is_some_and(|it| it.has_failed);
-        Ok((Self { labels, texts, movements, has_failed, are_linked: true }, summary))
+        Ok((Self { labels, texts, movements, format, has_failed, are_linked: true }, summary))
     }
 
     /// Each with the balance after it. It is empty at the end.
@@ -149,7 +151,42 @@ impl Source {
                 is_behind && is_hash || lacks_link || self.labels.lacks_names();
             lines.push((line, balance));
         }
+        if self.format == Format::Camt053 && !self.has_failed {
+            Box::pin(self.add_remittances(&mut lines)).await;
+        }
         Ok(lines)
+    }
+
+    async fn add_remittances(&mut self, lines: &mut [(Line, Balance)]) {
+        let Some(TextSource { database, with_metadata, .. }) = &self.texts else { return };
+        let (mut credits, mut subjects) = (Vec::new(), Vec::new());
+        for (line, _) in lines {
+            let subject = Subject::from(&line.movement.entry.payment);
+            if !line.movement.change.is_negative() && subject.reference.0 != [0; 16] {
+                credits.push(line);
+                subjects.push(subject);
+            }
+        }
+        let read =
+            tokio::time::timeout(texts::READ_TIME_MAX, database.remittances(&subjects)).await;
+        let found = match read.unwrap_or(Err(Error::Late(texts::READ_TIME_MAX))) {
+            Ok(found) => found,
+            Err(error) => {
+                tracing::debug!(%error, "remittances are missing");
+                self.has_failed = true;
+                vec![None; subjects.len()]
+            }
+        };
+        for ((line, Subject { payer, payee, .. }), found) in
+            credits.into_iter().zip(subjects).zip(found)
+        {
+            // One permission covers metadata and the names of the institution's own customers.
+            let sees_name =
+                *with_metadata || !payer.is_user() || payer.institution() != payee.institution();
+            line.remittance = found
+                .map(|it| Remittance { debtor_name: it.debtor_name.filter(|_| sees_name), ..it });
+            line.texts.is_missing |= self.has_failed;
+        }
     }
 }
 
