@@ -1,6 +1,7 @@
 //! The gateway's state, which all requests share.
 
 use std::collections::HashSet;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -41,6 +42,8 @@ pub struct Api {
     pub(crate) newest: Newest,
     pub(crate) chains: ChainWatch,
     pub(crate) has_schemes: AtomicBool,
+    /// `client.toml`, beside which the institution's other files lie.
+    pub(crate) client_file: PathBuf,
     pub(crate) policies: PolicyWatch,
     pub(crate) market: Market,
     /// A cache of the registry's names. It is reloaded when a lookup misses.
@@ -95,6 +98,7 @@ impl Api {
             newest,
             chains: ChainWatch::default(),
             has_schemes: false.into(),
+            client_file: settings.client.clone(),
             policies: PolicyWatch::default(),
             market: Market::new(&client.with_deadline(WAIT_DEFAULT)),
             institutions: Mutex::new(InstitutionNames(Vec::new())),

@@ -206,12 +206,25 @@ fn settle_a_window(alpha: &Member<'_>, bravo: &Member<'_>) {
         .is(200, &json!({"data": [file("json").json], "next": null}));
     assert!(file("csv").text.ends_with(",bravo,1400,0,0,-1400,2,0,due,\n"));
     assert!(file("pacs.009").text.contains(r#"Ccy="CHF">14.00<"#));
+    check_agents_export(alpha);
     bravo.verifies("/v1/windows/1/proof?currency=CHF");
     for member in ["bravo", "alpha"] {
         let wire = json!({"key": member, "currency": "CHF", "member": member, "purpose": "settle", "window": 1});
         done(|| alpha.api.post("/v1/wires", "", &wire));
     }
     file("pacs.009").has_problem(404, "not_found");
+}
+
+fn check_agents_export(alpha: &Member<'_>) {
+    let export = |banks: &str| {
+        fs::write(format!("{}/settlement.toml", alpha.directory), banks).unwrap();
+        alpha.api.get("/v1/windows/1?currency=CHF&format=pacs.009")
+    };
+    let own = "alpha = { bic = 'ALPHCHZZ', accounts.CHF = '1' }";
+    export("alpha = 1").has_problem(503, "unavailable");
+    assert!(export(own).text.contains("no CHF account of bravo"));
+    let xml = export(&format!("{own}\nbravo = {{ bic = 'BRAVCHZZ', accounts.CHF = '2' }}")).text;
+    assert!(xml.contains("<NbOfTxs>1<") && xml.contains("<BICFI>BRAVCHZZ<"), "{xml}");
 }
 
 fn check_supply_and_rights(alpha: &mut Member<'_>, bravo: &Member<'_>) {

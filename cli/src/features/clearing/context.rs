@@ -1,13 +1,15 @@
 //! The connection, the names and the asset of a command of clearing.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, bail};
 use tributary_client::{Amount, AmountText, AssetCode, AssetEntry, Client, InstitutionId, Scheme};
 use tributary_reports::InstitutionNames;
 use tributary_reports::charter::words::list;
+use tributary_reports::clearing::SETTLEMENT_FILE;
 
+use crate::cluster::layout::Layout;
 use crate::connect::connect;
 use crate::exit::{WrongUsage, tell};
 use crate::output::Format;
@@ -21,6 +23,7 @@ pub struct ClearingContext {
     /// That of --currency.
     pub asset: Option<AssetEntry>,
     pub format: Format,
+    pub settlement_file: PathBuf,
 }
 
 impl ClearingContext {
@@ -36,7 +39,9 @@ impl ClearingContext {
             ),
             None => None,
         };
-        Ok(Self { names: InstitutionNames::read(&client).await?, client, asset, format })
+        let names = InstitutionNames::read(&client).await?;
+        let settlement_file = Layout::new(root).client().with_file_name(SETTLEMENT_FILE);
+        Ok(Self { client, names, asset, format, settlement_file })
     }
 
     /// Those with an agent, or only that of --currency.

@@ -7,7 +7,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use tributary_client::{AssetEntry, Schedule, WindowError, WindowReport};
 use tributary_reports::clearing::{
-    AWAITS_WIRES, NEEDS_ROUTER, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
+    AWAITS_WIRES, NEEDS_ROUTER, SettlementBanks, WINDOW_COLUMNS, pacs009_with_banks,
+    transfer_status, window_rows,
 };
 
 use super::context::ClearingContext;
@@ -97,9 +98,29 @@ pub(super) async fn show(
             &document(context, &asset, &report),
         );
     }
-    let xml = pacs009(context.client.cluster(), &report, &scheme, &context.names)?;
+    let file = context.settlement_file.display();
+    let banks =
+        SettlementBanks::read(&context.settlement_file).with_context(|| file.to_string())?;
+    let xml = pacs009_with_banks(
+        context.client.cluster(),
+        &report,
+        &scheme,
+        &context.names,
+        banks.as_ref(),
+    )?;
+    let own = report.transfers.iter().find(|it| Some(it.member) == scheme.backing.agent());
+    if let Some(own) = own.filter(|it| it.is_open()) {
+        let name = context.names.name(own.member);
+        tell(&format!(
+            "The agent's own line needs no wire. Book it, and confirm it with `clearing settle {number} {name}`."
+        ));
+    }
     if xml.is_none() {
         tell("No transfer is to be made, so nothing is written.");
+    } else if banks.is_none() {
+        tell(&format!(
+            "warning: the parties have no BICs and accounts, because there is no {file}."
+        ));
     }
     output::write(&xml.unwrap_or_default())
 }

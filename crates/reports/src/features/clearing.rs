@@ -1,5 +1,6 @@
 //! Windows, wires and schemes, as the command line, the gateway and the pages show them.
 
+mod banks;
 mod pacs009;
 
 use tributary_client::{
@@ -8,7 +9,8 @@ use tributary_client::{
     WirePurpose,
 };
 
-pub use self::pacs009::pacs009;
+pub use self::banks::{SETTLEMENT_FILE, SettlementBanks};
+pub use self::pacs009::{Pacs009Error, pacs009, pacs009_with_banks, wired_transfers};
 use crate::show::times::iso;
 use crate::{Cell, InstitutionNames, cells};
 

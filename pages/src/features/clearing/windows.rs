@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use tributary_client::{Balance, WindowReport, WindowTransfer};
-use tributary_reports::clearing::transfer_status;
+use tributary_reports::clearing::{transfer_status, wired_transfers};
 
 use super::SchemePage;
 use crate::cell::{self, Cell, Tone};
@@ -154,7 +154,7 @@ fn state(transfer: &WindowTransfer) -> Cell {
 fn files(page: &SchemePage<'_>, report: &WindowReport) -> Markup {
     let url =
         format!("/v1/windows/{}?currency={}&format=", report.window.number, page.scheme.asset.code);
-    let has_transfer = report.transfers.iter().any(|it| it.is_open() && !it.awaits_release());
+    let has_transfer = !wired_transfers(report, &page.scheme).is_empty();
     html! {
         a href={ (url) "csv" } { "CSV" }
         @if has_transfer { a href={ (url) "pacs.009" } { "pacs.009" } }

@@ -30,6 +30,9 @@ fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
     check_schema(&folder.join("window-1.xml"), "consortium/iso20022/pacs.009.001.08.xsd");
     let xml = std::fs::read_to_string(folder.join("window-1.xml")).unwrap();
     assert_eq!(xml.matches(r#"<IntrBkSttlmAmt Ccy="CHF">300.00<"#).count(), 2, "{xml}");
+    for part in ["<BICFI>BRAVCHZZ<", "<IBAN>CH9300762011623852957<", "<Id>100-3<"] {
+        assert!(xml.contains(part), "{xml}");
+    }
 
     let [alpha, bravo, charlie] = Member::all(&cluster);
     let reserves = format!("reserves X-GOLD --statement {}/vault.json", shown(folder));

@@ -8,7 +8,8 @@ use tributary_client::{Amount, AssetCode, Balance, ChainId, WindowReport, Window
 use tributary_reports::Cell;
 use tributary_reports::InstitutionNames;
 use tributary_reports::clearing::{
-    AWAITS_WIRES, NEEDS_ROUTER, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
+    AWAITS_WIRES, NEEDS_ROUTER, SETTLEMENT_FILE, SettlementBanks, WINDOW_COLUMNS,
+    pacs009_with_banks, transfer_status, window_rows,
 };
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
@@ -169,10 +170,16 @@ pub async fn get_window(
             if client.clearing().awaited_wires(&scheme).await?.is_some() {
                 return Err(Code::NotFound.because(AWAITS_WIRES));
             }
-            let xml = pacs009(client.cluster(), &report, &scheme, &names);
+            let path = caller.api.client_file.with_file_name(SETTLEMENT_FILE);
+            let banks = SettlementBanks::read(&path).map_err(|error| {
+                tracing::warn!("{}: {error:#}", path.display());
+                Code::Unavailable
+                    .because(format!("the gateway cannot use its {SETTLEMENT_FILE}: see its log"))
+            })?;
+            let xml =
+                pacs009_with_banks(client.cluster(), &report, &scheme, &names, banks.as_ref());
             let xml = xml.map_err(|error| Code::InvalidRequest.because(error).at("format"))?;
-            let none =
-                || Code::NotFound.because("the window has no transfer that is due or released");
+            let none = || Code::NotFound.because("the window has no wire that is due or released");
             ("application/xml", "xml", xml.ok_or_else(none)?.into_bytes())
         }
     };
