@@ -2,7 +2,9 @@
 
 use tributary_client::TimeMs;
 use tributary_client::messages::PayeeCheck;
-use tributary_reports::iso20022::{Document, Kind, Order, RecallStatus, Status, status_report};
+use tributary_reports::iso20022::{
+    Document, Kind, Order, RecallStatus, Status, Uetr, status_report,
+};
 use tributary_reports::payees::{Address, Likeness, compare_names};
 
 const UETR: &str = "8a562c67-ca16-48ba-b074-65581be6f011";
@@ -20,10 +22,23 @@ pub(crate) fn check(bytes: &[u8]) {
             assert_eq!(compare_names(holder, holder, false), Likeness::Same);
         }
     }
-    let Ok(document) = Document::read(bytes) else { return };
+    let Ok(mut document) = Document::read(bytes) else { return };
+    if let Ok(references) = document.references() {
+        let uetr: Uetr = UETR.parse().expect("it is a UETR");
+        if let Ok(filled) = document.with_uetrs(&vec![uetr; references.len()]) {
+            let again = filled.references().expect("it reads back");
+            assert!(again.iter().all(|it| it.uetr == Some(uetr)));
+            document = filled;
+        }
+    }
+    assert!(document.remittance().lines.iter().all(|it| it.chars().count() <= 140));
+    assert!(document.party_names().is_sorted());
     if let Ok(forwarded) = document.to_forwarded() {
         let again = Document::read_forwarded(&forwarded).expect("it reads back");
-        assert_eq!(again, document.clone().without_envelope());
+        if !document.needs_conversion() {
+            assert_eq!(again, document.clone().without_envelope());
+        }
+        assert_eq!(again.to_forwarded().and_then(|it| Document::read_forwarded(&it)), Ok(again));
     }
     let orders = document.orders().unwrap_or_default();
     for conditions in document.conditions(&orders).unwrap_or_default() {
@@ -88,8 +103,15 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
             "<e><!-- --><Document xmlns='{namespace}'><{name}>{content}</{name}></Document></e>"
         )
     });
+    let [transfer, ..] = &documents;
+    let variants = [
+        transfer.replace(".001.08", ".001.02").replace("BICFI", "BIC").replace("UETR", "ClrSysRef"),
+        transfer.replace(".001.08", ".001.14").replace("</Nm>", "</Nm><CareOf>C</CareOf>"),
+        transfer.replace("Document", "CreditTransfer"),
+    ];
     documents
         .into_iter()
+        .chain(variants)
         .chain(["a*b*bravo", "Dr J. Boehm e.V.*伟 & Jörg Böhm"].map(str::to_owned))
         .map(String::into_bytes)
         .collect()

@@ -7,11 +7,15 @@ mod element;
 mod payment_orders;
 
 mod document;
+mod envelopes;
 mod fields;
+mod versions;
 
 mod cases;
 mod checks;
 mod conditions;
+mod party_names;
+mod references;
 
 pub use cases::{Case, RecallStatus};
 pub use checks::{Check, Checks};
@@ -22,3 +26,4 @@ pub use fields::{Agent, DecimalAmount, Uetr};
 pub use payment_orders::{
     Order, OrderDetails, Original, Rejection, Status, TransferParties, status_report,
 };
+pub use references::References;

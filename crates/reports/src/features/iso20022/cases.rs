@@ -5,9 +5,10 @@ use std::io;
 use tributary_client::TimeMs;
 
 use super::document::{Document, Kind, Writer, new_id};
-use super::element::{Element, Invalid};
+use super::element::{DEPTH_MAX, Element, Invalid};
 use super::fields::{Agent, ID_MAX, Uetr};
 use super::payment_orders::write_reason;
+use super::versions::convert;
 use crate::show::times::iso;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,12 +32,11 @@ pub enum RecallStatus {
 impl Document {
     /// What a camt.056, a camt.029 or a pacs.002 is about.
     pub fn case(&self) -> Result<Case, Invalid> {
-        let (transaction, addressee) = match self.kind {
-            Kind::Recall => ("Undrlyg/TxInf", "Assgnmt/Assgne/Agt"),
-            Kind::RecallAnswer => ("CxlDtls/TxInfAndSts", "Assgnmt/Assgne/Agt"),
-            _ => ("TxInfAndSts", "GrpHdr/InstdAgt"),
+        let addressee = match self.kind {
+            Kind::Recall | Kind::RecallAnswer => "Assgnmt/Assgne/Agt",
+            _ => "GrpHdr/InstdAgt",
         };
-        let transaction = self.message.get(transaction)?.clone();
+        let transaction = self.message.get(self.kind.transaction_path())?.clone();
         match self.kind {
             Kind::Recall if self.message.is_set("Undrlyg/OrgnlGrpInfAndCxl/GrpCxl")? => {
                 let rule = "GrpCxl is not supported: recall each transfer in its own camt.056";
@@ -44,12 +44,12 @@ impl Document {
             }
             Kind::Recall => {
                 transaction.optional("CxlId", ID_MAX)?;
-                swapped_parties(&self.message)?;
+                swapped_parties(self)?;
             }
             // A bank that is told of a rejection pays again. Money comes back only by a return.
             Kind::Status
                 if !transaction.required("TxSts", ID_MAX)?.starts_with("AC")
-                    || self.message.all("OrgnlGrpInfAndSts").count() > 0 =>
+                    || !accepts_group(&self.message) =>
             {
                 let rule =
                     "a creditor's pacs.002 accepts one transfer: to reject it, send a pacs.004";
@@ -63,8 +63,10 @@ impl Document {
 
     /// The camt.029 that answers this camt.056.
     pub fn recall_answer(&self, status: RecallStatus, now: TimeMs) -> Result<String, Invalid> {
-        let (case, parties) = (self.case()?, swapped_parties(&self.message)?);
+        let (case, parties) = (self.case()?, swapped_parties(self)?);
         let id = case.transaction.optional("CxlId", ID_MAX)?;
+        // An id that breaks the schema is not repeated.
+        let original = case.transaction.optional("OrgnlTxId", ID_MAX).unwrap_or(None);
         let (whole, of_transaction) = match status {
             RecallStatus::PassedOn => ("PDCR", "PDCR"),
             RecallStatus::Cancelled => ("CNCL", "ACCR"),
@@ -79,6 +81,7 @@ impl Document {
             xml.text("Sts/Conf", whole)?;
             xml.open("CxlDtls/TxInfAndSts")?;
             id.iter().try_for_each(|id| xml.text("CxlStsId", id))?;
+            original.iter().try_for_each(|id| xml.text("OrgnlTxId", id))?;
             xml.text("OrgnlUETR", &case.uetr.to_string())?;
             xml.text("TxCxlSts", of_transaction)?;
             if status == RecallStatus::NoSuchTransfer {
@@ -89,10 +92,21 @@ impl Document {
     }
 }
 
-/// The assigner and the assignee of an answer to this message.
-pub(super) fn swapped_parties(message: &Element) -> Result<[Element; 2], Invalid> {
-    let renamed = |path, name: &str| {
-        message.get(path).map(|it| Element { name: name.to_owned(), ..it.clone() })
+fn accepts_group(report: &Element) -> bool {
+    let paths = ["OrgnlGrpInfAndSts/GrpSts", "OrgnlGrpInfAndSts/NbOfTxsPerSts/DtldSts"];
+    paths.into_iter().flat_map(|path| report.each(path)).all(|it| it.text.starts_with("AC"))
+}
+
+/// The assigner and the assignee of an answer to this message, without what the answer's version lacks.
+pub(super) fn swapped_parties(document: &Document) -> Result<[Element; 2], Invalid> {
+    let renamed = |path: &str, name: &str| -> Result<Element, Invalid> {
+        let mut party = Element { name: name.to_owned(), ..document.message.get(path)?.clone() };
+        convert(&mut party, document.rule(), &mut |_, _| {});
+        // Above it are `Document`, the message and `Assgnmt`.
+        if party.depth() + 3 > DEPTH_MAX {
+            return Err(Invalid(format!("{path} is nested deeper than {DEPTH_MAX}")));
+        }
+        Ok(party)
     };
     Ok([renamed("Assgnmt/Assgne", "Assgnr")?, renamed("Assgnmt/Assgnr", "Assgne")?])
 }

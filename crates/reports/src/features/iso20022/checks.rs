@@ -29,10 +29,12 @@ impl Document {
     /// The questions of an acmt.023. One without an agent is for the assignee.
     pub fn checks(&self) -> Result<Checks, Invalid> {
         let assignee = Agent::at(&self.message, "Assgnmt/Assgne/Agt")?;
+        let path =
+            if self.version.is_some() { "PtyAndAcctId/Acct/Id" } else { "PtyAndAcctId/Acct" };
         let read = |check: &Element| {
             let agent = Agent::at(check, "PtyAndAcctId/Agt")?.or_else(|| assignee.clone());
             let question = PayeeQuestion {
-                account: account(check, "PtyAndAcctId/Acct")?,
+                account: account(check, path)?,
                 name: check.required("PtyAndAcctId/Pty/Nm", NAME_MAX)?,
             };
             let agent = agent.ok_or_else(|| check.lacks("PtyAndAcctId/Agt"))?;
@@ -45,7 +47,7 @@ impl Document {
                 .map(read)
                 .collect::<Result<_, Invalid>>()?,
             message_id: self.message.required("Assgnmt/MsgId", ID_MAX)?,
-            parties: swapped_parties(&self.message)?,
+            parties: swapped_parties(self)?,
         })
     }
 }

@@ -41,6 +41,9 @@ impl Document {
                 "CpyDplct marks it as a copy, which orders no payment: send the original",
             );
         }
+        if self.envelope.all("TstCode").any(|it| it.text.trim_ascii() == "T") {
+            return refused("TstCode marks it as a test file, which orders no payment");
+        }
         if header.is_set("GrpRtr")? {
             return refused(
                 "GrpRtr is not supported: leave it out, and list each return as a TxInf",
@@ -53,7 +56,7 @@ impl Document {
         }
         check_settlement(header)?;
         check_totals(header, orders)?;
-        let name = self.transaction_name();
+        let name = self.kind.transaction_path();
         let read = |(number, transaction)| {
             Conditions::read(&self.envelope, header, transaction)
                 .map_err(|rule| Invalid(format!("{name} {number}: {rule}")))
@@ -101,6 +104,10 @@ impl Conditions {
         if let Some(element) = envelope.find("BizPrcgDt")? {
             let start = instant(element, zone)?.replace_time(Time::MIDNIGHT);
             conditions.starts.push(Bound::new(start, "BizPrcgDt"));
+        }
+        let expiries = [header.find("XpryDtTm")?, transaction.find("AddtlDtTm/XpryDtTm")?];
+        for element in expiries.into_iter().flatten() {
+            conditions.ends.push(Bound::new(instant(element, zone)?, "XpryDtTm"));
         }
         let field = "IntrBkSttlmDt";
         for element in [header.find(field)?, transaction.find(field)?].into_iter().flatten() {
@@ -221,6 +228,11 @@ mod tests {
             ("AppHdr/CpyDplct", "COPY", "a copy"),
             ("AppHdr/CpyDplct", "DUPL", "a copy"),
             ("AppHdr/Rltd/CpyDplct", "COPY", "paid"),
+            ("e/TstCode", "T", "a test file"),
+            ("e/TstCode", "P", "paid"),
+            ("GrpHdr/XpryDtTm", "2026-03-10T08:00:01", "paid"),
+            ("GrpHdr/XpryDtTm", NOW, "TM01"),
+            ("TxInf/AddtlDtTm/XpryDtTm", NOW, "TM01"),
             ("AppHdr/PssblDplct", "true", "paid"),
             ("AppHdr/BizPrcgDt", "2026-03-11T09:00:00Z", "DT01"),
             ("GrpHdr/IntrBkSttlmDt", "2026-03-11", "DT01"),

@@ -39,6 +39,14 @@ pub(super) struct Element {
 struct Builder(Vec<(Element, String)>);
 
 impl Element {
+    pub(super) fn leaf(name: &str, text: &str) -> Self {
+        Self { name: name.to_owned(), text: text.to_owned(), ..Self::default() }
+    }
+
+    pub(super) fn parent(name: &str, children: Vec<Self>) -> Self {
+        Self { name: name.to_owned(), children, ..Self::default() }
+    }
+
     /// The outermost element of a file.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
         if bytes.len() > DOCUMENT_BYTES_MAX {
@@ -57,6 +65,39 @@ impl Element {
 
     pub(super) fn all<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Self> {
         self.children.iter().filter(move |it| it.name == name)
+    }
+
+    /// All that is at `path`, however often its steps stand.
+    pub(super) fn each(&self, path: &str) -> Vec<&Self> {
+        let mut found = vec![self];
+        for name in path.split('/') {
+            found = found.into_iter().flat_map(|it| it.all(name)).collect();
+        }
+        found
+    }
+
+    pub(super) fn each_mut(&mut self, path: &str) -> Vec<&mut Self> {
+        let mut found = vec![self];
+        for name in path.split('/') {
+            let children = found.into_iter().flat_map(|it| &mut it.children);
+            found = children.filter(|it| it.name == name).collect();
+        }
+        found
+    }
+
+    /// Replaces the child of this name, or else inserts it after all that are named in `before`.
+    pub(super) fn set(&mut self, child: Self, before: &[&str]) {
+        if let Some(old) = self.children.iter_mut().find(|it| it.name == child.name) {
+            *old = child;
+        } else {
+            let last = self.children.iter().rposition(|it| before.contains(&it.name.as_str()));
+            self.children.insert(last.map_or(0, |it| it + 1), child);
+            self.text.clear();
+        }
+    }
+
+    pub(super) fn depth(&self) -> usize {
+        1 + self.children.iter().map(Self::depth).max().unwrap_or(0)
     }
 
     /// A step of the path that stands twice is an error, because another reader might take the other one.

@@ -4,8 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use tributary_client::{Amount, AssetCode, Reference, TimeMs};
-use uuid::{Uuid, Variant, Version};
+use tributary_client::{Amount, AssetCode, InstitutionId, Reference, TimeMs};
+use uuid::{Builder, Uuid, Variant, Version};
 
 use super::element::{Element, Invalid};
 use crate::show::times::parse_time;
@@ -72,6 +72,13 @@ impl fmt::Display for Uetr {
 }
 
 impl Uetr {
+    /// For a transfer that has none. It must never change, or a retry pays again.
+    pub fn derived(sender: InstitutionId, transaction_id: &str) -> Self {
+        let input = [&sender.get().to_be_bytes()[..], transaction_id.as_bytes()].concat();
+        let hash = blake3::derive_key("tributary iso20022 uetr 1", &input);
+        Self(Builder::from_random_bytes(std::array::from_fn(|it| hash[it])).into_uuid())
+    }
+
     /// That of the transfer and of its returns in the ledger.
     pub const fn reference(self) -> Reference {
         Reference(self.0.into_bytes())
@@ -183,6 +190,12 @@ pub(super) fn fitted(text: &str, characters_max: usize) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_derived_uetr_never_changes() {
+        let uetr = Uetr::derived("7".parse().unwrap(), "TX-1");
+        assert_eq!(uetr, "4e2942e8-d7b5-4382-8b63-107878676290".parse::<Uetr>().unwrap());
+    }
 
     #[test]
     fn an_amount_is_never_rounded() {

@@ -54,6 +54,9 @@ pub struct Original {
     pub instruction_id: Option<String>,
     pub end_to_end_id: Option<String>,
     pub transaction_id: Option<String>,
+    /// Of its message, unless it is that of [`Kind::name`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u8>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,7 +78,7 @@ pub struct Rejection {
 impl Document {
     /// The transactions of a pacs.008 or a pacs.004.
     pub fn orders(&self) -> Result<Vec<Order>, Invalid> {
-        let name = self.transaction_name();
+        let name = self.kind.transaction_path();
         let (header, all) = (self.message.get("GrpHdr")?, self.transactions(name)?);
         if header.required("NbOfTxs", ID_MAX)?.parse() != Ok(all.len()) {
             return Err(Invalid(format!("NbOfTxs differs from the {} {name}", all.len())));
@@ -94,10 +97,6 @@ impl Document {
             orders.push(order);
         }
         Ok(orders)
-    }
-
-    pub(super) fn transaction_name(&self) -> &'static str {
-        if self.kind == Kind::Return { "TxInf" } else { "CdtTrfTxInf" }
     }
 
     fn order(&self, header: &Element, transaction: &Element) -> Result<Order, Invalid> {
@@ -119,6 +118,7 @@ impl Document {
             instruction_id: transaction.optional(instruction, ID_MAX)?,
             end_to_end_id: transaction.optional(end_to_end, ID_MAX)?,
             transaction_id: transaction.optional(id, ID_MAX)?,
+            version: self.version,
         };
         Ok(Order {
             original,
@@ -142,8 +142,8 @@ impl Document {
                 }
             }
         }
-        let message = Element { children, ..Element::default() };
-        Self { kind: self.kind, message, envelope: Element::default() }
+        let message = Element::parent(&self.message.name, children);
+        Self { kind: self.kind, version: self.version, message, envelope: Element::default() }
     }
 }
 
@@ -182,8 +182,11 @@ impl Original {
 
 fn purpose(forwarded: &str) -> Result<Vec<Element>, Invalid> {
     let document = Document::read_forwarded(forwarded)?;
-    let transaction = document.message.get(document.transaction_name())?;
-    Ok(PURPOSE.iter().flat_map(|name| transaction.all(name)).cloned().collect())
+    let transaction = document.message.get(document.kind.transaction_path())?;
+    let moved = document.message.all("SplmtryData").filter(|data| {
+        data.all("PlcAndNm").flat_map(|it| it.text.split('/')).any(|it| PURPOSE.contains(&it))
+    });
+    Ok(PURPOSE.iter().flat_map(|name| transaction.all(name)).chain(moved).cloned().collect())
 }
 
 impl TransferParties {
@@ -259,7 +262,7 @@ fn write_status(xml: &mut Writer<'_>, original: &Original, status: &Status) -> i
     let kind = if original.is_return { Kind::Return } else { Kind::Transfer };
     xml.open("TxInfAndSts/OrgnlGrpInf")?;
     xml.text("OrgnlMsgId", &original.message_id)?;
-    xml.text("OrgnlMsgNmId", kind.name())?;
+    xml.text("OrgnlMsgNmId", &kind.name_in(original.version))?;
     xml.close("OrgnlGrpInf")?;
     for (name, id) in [
         ("OrgnlInstrId", &original.instruction_id),
