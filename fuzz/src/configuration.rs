@@ -9,6 +9,7 @@ use tributary_client::{ClientConfig, ShapeProof, TopologyProof, load_genesis};
 use tributary_host::NodeConfig;
 use tributary_observer::ObserverConfig;
 use tributary_relay::RelayConfig;
+use tributary_reports::clearing::SettlementBanks;
 use tributary_router::RouterSettings;
 use tributary_service::Topology;
 use tributary_service::settings::{Settings, load_from};
@@ -142,6 +143,17 @@ pub(crate) fn settings_samples() -> Vec<Vec<u8>> {
     let observer =
         format!("{common}data_dir = \"data\"\nwarehouse = \"s3://bank/a?region=eu\"\n{tls}");
     [node, router, relay, observer, flags, variables].map(String::into_bytes).into()
+}
+
+pub(crate) fn settlement(bytes: &[u8]) {
+    match SettlementBanks::read(&file("settlement", bytes)) {
+        Ok(banks) => assert!(banks.is_some()),
+        Err(error) => assert_has_message(&error),
+    }
+}
+
+pub(crate) fn settlement_samples() -> Vec<Vec<u8>> {
+    vec![b"[a]\nbic = 'ALPHCHZZ'\naccounts = { CHF = 'CH9300762011623852957', USD = '1' }".to_vec()]
 }
 
 pub(crate) fn genesis(bytes: &[u8]) {

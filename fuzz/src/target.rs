@@ -56,6 +56,7 @@ pub const TARGETS: [Target; 57] = [
     target("settings", configuration::settings, configuration::settings_samples, TEXT),
     target("genesis", configuration::genesis, configuration::genesis_samples, MESSAGE),
     target("client_file", configuration::client, configuration::client_samples, TEXT),
+    target("settlement", configuration::settlement, configuration::settlement_samples, TEXT),
     target("log_rule", log_rule::check, log_rule::samples, TEXT),
     target("state", state::check, state::samples, STATE),
     target("execution", execution::check, execution::samples, MESSAGE),

@@ -67,7 +67,7 @@ smoke_tests! {
     peer_message, body, trust_proof, batch, delivery, message, header, certificate, record,
     outcomes,
     proofs, evidence, texts, rows, http_headers, topology,
-    topology_proof, settings, genesis, client_file, log_rule, state,
+    topology_proof, settings, genesis, client_file, settlement, log_rule, state,
     execution, stored_value, stored_block, served_blocks, log_mark, format_file, journal, rows_gz,
     statement, workbook, opening_sums, policy_file, proof_file, credentials, key_file, key_uri,
     store_location, block_frame, pack, checkpoint_file, warehouse_entry, warehouse_file,
