@@ -45,11 +45,14 @@ impl Warehouse {
 }
 
 impl Event {
+    pub(super) fn outcome(&self) -> Outcome {
+        let &Self { position, payment, receipt, stage, .. } = self;
+        Outcome { ordinal: position.index(), record: (&payment).into(), receipt, stage }
+    }
+
     /// The accounts and amounts of its rows in `movements`, whichever institutions have those accounts.
     pub fn movements(&self) -> impl Iterator<Item = (AccountId, i128)> + use<> {
-        let &Self { position, payment, receipt, stage, .. } = self;
-        let outcome =
-            Outcome { ordinal: position.index(), record: (&payment).into(), receipt, stage };
+        let (payment, outcome) = (self.payment, self.outcome());
         let sides =
             [payment.debit, payment.credit].into_iter().zip(outcome.effect(payment.kind).signs());
         let amount = payment.amount.get().cast_signed();

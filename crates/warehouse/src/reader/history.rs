@@ -12,10 +12,12 @@ use tributary_types::{BlockHeight, ChainId, Position, TimeMs};
 
 use super::Warehouse;
 use crate::batch::{Batch, Row};
+use crate::day::Day;
 use crate::error::{Result, damaged};
 use crate::format::read::FileReader;
 use crate::manifest::entry::FileInfo;
 use crate::manifest::files::content;
+use crate::rows::block::{Completed, completed_among};
 use crate::rows::operations::OperationOutcome;
 use crate::rows::outcomes::Outcome;
 use crate::table::Table;
@@ -57,7 +59,15 @@ impl Warehouse {
     /// # Errors
     /// [`WarehouseError`](crate::WarehouseError), also if the writer replaces a file meanwhile.
     pub fn history(&mut self) -> Result<History> {
-        let mut files = self.files(None)?;
+        self.history_from(None)
+    }
+
+    /// As [`Warehouse::history`], without the days before `from`.
+    ///
+    /// # Errors
+    /// [`WarehouseError`](crate::WarehouseError), also if the writer replaces a file meanwhile.
+    pub fn history_from(&mut self, from: Option<Day>) -> Result<History> {
+        let mut files = self.files(from)?;
         let (entry, closed_day) = (self.state.last.number, self.state.last.closed_day);
         let (mut cursors, mut ahead_bytes) = (Vec::new(), 0);
         for table in [Table::Outcomes, Table::Operations] {
@@ -107,6 +117,13 @@ impl History {
 }
 
 impl BlockContent {
+    /// As [`completed_payments`](crate::completed_payments). In a member's warehouse, a transfer between chains
+    /// comes when its payer's chain commits it, and an exchange only if the member has both ends.
+    #[must_use]
+    pub fn completed(&self) -> Vec<Completed> {
+        completed_among(&Vec::from_iter(self.events.iter().map(Event::outcome)))
+    }
+
     fn add(&mut self, table: Table, row: Row<'_>, height: BlockHeight) -> Option<()> {
         if table == Table::Operations {
             let OperationOutcome { ordinal, operation, receipt } = OperationOutcome::parse(row)?;

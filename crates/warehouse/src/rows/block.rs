@@ -50,8 +50,13 @@ pub fn completed_payments(
     cluster: &Hash,
 ) -> Option<Vec<Completed>> {
     let rows = BlockRows::of(block, cluster, &mut Received::new())?;
-    let parsed = rows.outcomes.iter().filter_map(|it| Some((it.record.parse().ok()?, it)));
-    let legs = rows.outcomes.iter().filter(|it| it.receipt.exchange_step().is_some());
+    Some(completed_among(&rows.outcomes))
+}
+
+/// The outcomes are those of one block.
+pub(crate) fn completed_among(outcomes: &[Outcome]) -> Vec<Completed> {
+    let parsed = outcomes.iter().filter_map(|it| Some((it.record.parse().ok()?, it)));
+    let legs = outcomes.iter().filter(|it| it.receipt.exchange_step().is_some());
     let legs = legs.filter(|it| it.receipt.code.is_committed());
     let exchanges =
         exchange_ends(legs.filter_map(|it| Some((it.record.parse().ok()?, it.receipt))));
@@ -64,7 +69,7 @@ pub fn completed_payments(
         let is_credited = matches!(outcome.effect(payment.kind), Effect::Both | Effect::Credit);
         is_credited.then_some(Completed::Payment(payment))
     };
-    Some(parsed.filter_map(completed).collect())
+    parsed.filter_map(completed).collect()
 }
 
 impl BlockRows {

@@ -16,7 +16,7 @@ use super::cluster::{BANK, GBP, HF, ONE, TWO, key};
 use super::site::{Site, feed};
 use super::tampering::with_stages;
 use super::workload::Workload;
-use crate::{Completed, Stage, Table, completed_payments};
+use crate::{Completed, Stage, Table, Warehouse, completed_payments};
 
 const EUR: AssetId = AssetId::new(2);
 const FLOAT: u128 = 1_000;
@@ -130,7 +130,12 @@ fn each_leg_is_debited_once_and_credited_or_returned_once() {
     let completed = blocks.flat_map(|it| {
         completed_payments((&it.header, &it.body, &it.outcomes), &site.genesis.hash()).unwrap()
     });
-    let seen = completed.filter_map(|it| match it {
+    let completed = Vec::from_iter(completed);
+    let mut history = Warehouse::open(&site.store).unwrap().history().unwrap();
+    let stored = std::iter::from_fn(|| history.next_block().unwrap());
+    let stored = Vec::from_iter(stored.flat_map(|it| it.completed()));
+    assert!(stored.len() == completed.len() && completed.iter().all(|it| stored.contains(it)));
+    let seen = completed.into_iter().filter_map(|it| match it {
         Completed::Exchange { sent, received } => Some((sent.debit, received.credit)),
         Completed::Payment(it) => (it.kind != PaymentKind::Issue).then_some((it.debit, it.credit)),
     });
