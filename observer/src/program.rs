@@ -133,6 +133,10 @@ async fn serve(
     }
     if let Some(settings) = config.alerts.clone() {
         telemetry::describe_metrics(alerts::HELP);
+        let keep_hours = config.packs.as_ref().and_then(|it| it.keep_hours);
+        if keep_hours.is_some_and(|it| it.saturating_mul(3_600) < settings.window_seconds) {
+            tracing::warn!("`packs.keep_hours` is below the alerts' window: a start delays them");
+        }
         let (observed, store) = (running.observed(), ObjectStore::open(&settings.store)?);
         supervisor.thread("alerts", move || alerts::run(&observed, &store, &settings))?;
     }

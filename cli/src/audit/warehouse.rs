@@ -7,20 +7,22 @@ mod selection;
 mod snapshot;
 mod views;
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::{Hash, load_genesis};
+use tributary_client::{Hash, TimeMs, load_genesis};
 use tributary_objects::{Location, ObjectStore};
 use tributary_observer::ObserverConfig;
 use tributary_service::settings::load_from;
-use tributary_warehouse::Warehouse;
+use tributary_warehouse::{BlockContent, Day, Scope, Summary, Warehouse, WarehouseError};
 
 use self::duckdb::DuckDb;
 pub use self::selection::Selection;
-pub use self::snapshot::{ATTEMPTS_MAX, Source};
+use self::snapshot::ATTEMPTS_MAX;
+pub use self::snapshot::Source;
 use crate::cluster::layout::Layout;
 use crate::directory::Kind;
 use crate::exit::{self, WrongUsage};
@@ -72,7 +74,7 @@ pub async fn run(
     let layout = cluster.or_else(crate::directory::installed).map(|root| Layout::new(&root));
     let location = match (store, &layout) {
         (Some(store), _) => store,
-        (None, Some(layout)) => local_store(layout)?,
+        (None, Some(layout)) => local_store(layout, "--store")?,
         (None, None) => bail!(WrongUsage("which warehouse? Give --store or --cluster".to_owned())),
     };
     match command {
@@ -110,7 +112,8 @@ pub async fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-pub fn local_store(layout: &Layout) -> Result<Location> {
+/// `flag` is how the command takes another warehouse.
+pub fn local_store(layout: &Layout, flag: &str) -> Result<Location> {
     let (settings, path) = (layout.root().join("observer.toml"), layout.warehouse());
     if !path.is_dir() {
         if settings.is_file()
@@ -122,7 +125,41 @@ pub fn local_store(layout: &Layout) -> Result<Location> {
             Kind::Local => "`tributary cluster up --warehouse` starts an observer that writes it",
             _ => "An observer writes a warehouse if its observer.toml sets `warehouse`",
         };
-        bail!("there is no {}. {advice}. For another warehouse, give --store", path.display());
+        bail!("there is no {}. {advice}. For another warehouse, give {flag}", path.display());
     }
     Ok(Location::Directory(path))
+}
+
+/// Adds the blocks of whole days, from that of the period's start, until its end. If a merge has replaced a
+/// file, it begins again with a `new` state.
+pub fn fold_blocks<T>(
+    location: &Location,
+    cluster: Hash,
+    period: Range<TimeMs>,
+    new: impl Fn(Scope) -> Result<T>,
+    add: impl Fn(&mut T, &BlockContent) -> Result<()>,
+) -> Result<(T, Summary)> {
+    let read = |warehouse: &mut Warehouse| -> Result<T> {
+        let mut state = new(warehouse.summary().scope)?;
+        let mut history = warehouse.history_from(Some(Day::of(period.start)))?;
+        while let Some(block) = history.next_block()?.filter(|it| it.time < period.end) {
+            add(&mut state, &block)?;
+        }
+        Ok(state)
+    };
+    let store = ObjectStore::open(location)?;
+    let (mut warehouse, mut attempts) = (Warehouse::open(&store)?, 1);
+    ensure!(warehouse.summary().cluster == cluster, "the warehouse is of another cluster");
+    loop {
+        let error = match read(&mut warehouse) {
+            Err(error) if error.is::<WarehouseError>() => error,
+            result => return Ok((result?, warehouse.summary())),
+        };
+        let entry = warehouse.summary().entry;
+        warehouse = Warehouse::open(&store)?;
+        if warehouse.summary().entry == entry || attempts == ATTEMPTS_MAX {
+            return Err(error);
+        }
+        attempts += 1;
+    }
 }

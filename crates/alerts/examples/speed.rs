@@ -13,16 +13,6 @@ use tributary_types::{
 
 const CUSTOMERS: u32 = 1_000_000;
 const TRANSFERS: u64 = 3_000_000;
-const RULES: Rules = Rules {
-    window_ms: 86_400_000,
-    payments_max: 1_000_000,
-    payers: 10,
-    below_percent: 10,
-    below_count: 3,
-    pass_ms: 3_600_000,
-    pass_percent: 10,
-    cycle_length_max: 6,
-};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let asset = AssetEntry { id: AssetId::new(1), code: "GBP".parse()?, scale: 2 };
@@ -36,7 +26,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             slot,
         ));
     }
-    let (mut detectors, mut alerts, began) = (Detectors::new(RULES, &[]), 0, Instant::now());
+    let (mut detectors, mut alerts, began) =
+        (Detectors::new(Rules::default(), &[]), 0, Instant::now());
     for number in 0..TRANSFERS {
         let hash = blake3::hash(&number.to_be_bytes());
         let random = |place: usize| u32::from_be_bytes(hash.as_bytes().as_chunks().0[place]);
@@ -56,6 +47,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 asset: &asset,
                 limits,
                 pass_min,
+                mean_min: Amount::new(10_000),
             })
             .len();
     }

@@ -3,7 +3,10 @@
 //! The transfer that was seen last need not be the latest, because chains are read side by side. So the
 //! search lets the time go back once, which is where the cycle begins.
 
+use tributary_types::Amount;
+
 use crate::alert::Evidence;
+use crate::patterns::add_up;
 use crate::window::{CLOCK_SKEW_MS, Side, Window};
 
 /// Two transfers are only a repayment.
@@ -20,8 +23,13 @@ struct Step {
     has_gone_back: bool,
 }
 
-/// A shortest cycle through `new`.
-pub(crate) fn find(window: &Window, new: Evidence, length_max: usize) -> Option<Vec<Evidence>> {
+/// A shortest cycle through `new` whose mean amount reaches `mean_min`.
+pub(crate) fn find(
+    window: &Window,
+    new: Evidence,
+    length_max: usize,
+    mean_min: Amount,
+) -> Option<Vec<Evidence>> {
     window.of(new.payer, Side::Received).next()?;
     let mut steps = vec![Step { transfer: new, parent: None, length: 1, has_gone_back: false }];
     let (mut place, mut searched) = (0, 0);
@@ -41,8 +49,9 @@ pub(crate) fn find(window: &Window, new: Evidence, length_max: usize) -> Option<
                 continue;
             }
             if transfer.payee == new.payer {
-                if length >= LENGTH_MIN {
-                    return Some(path(&steps, place).chain([transfer]).collect());
+                let cycle = || path(&steps, place).chain([transfer]);
+                if length >= LENGTH_MIN && add_up(cycle(), length, mean_min) {
+                    return Some(cycle().collect());
                 }
             } else if path(&steps, place).all(|it| it.payee != transfer.payee) {
                 steps.push(Step { transfer, parent: Some(place), length, has_gone_back });

@@ -9,6 +9,11 @@ use crate::quiet::{Quiet, QuietAccounts};
 use crate::window::{Kept, Side, Window};
 use crate::{cycles, patterns};
 
+/// The default of [`Observation::mean_min`], in whole units of a currency.
+pub const MEAN_MIN_UNITS: u128 = 100;
+/// The default of [`Observation::pass_min`], in whole units of a currency.
+pub const PASS_MIN_UNITS: u128 = 1_000;
+
 /// A count or length of 0 switches its pattern off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rules {
@@ -20,6 +25,22 @@ pub struct Rules {
     pub pass_ms: u64,
     pub pass_percent: u8,
     pub cycle_length_max: usize,
+}
+
+/// What docs/compliance/aml.md has measured.
+impl Default for Rules {
+    fn default() -> Self {
+        Self {
+            window_ms: 30 * 86_400_000,
+            payments_max: 1_000_000,
+            payers: 13,
+            below_percent: 10,
+            below_count: 3,
+            pass_ms: 3_600_000,
+            pass_percent: 10,
+            cycle_length_max: 4,
+        }
+    }
 }
 
 /// A payment that has reached its payee, with the amounts that hold for it.
@@ -34,6 +55,8 @@ pub struct Observation<'a> {
     pub limits: &'a [Amount],
     /// Smaller sums may pass through an account.
     pub pass_min: Amount,
+    /// Many payers and cycles count from this amount per payer or transfer.
+    pub mean_min: Amount,
 }
 
 pub struct Detectors {
@@ -73,7 +96,9 @@ impl Detectors {
             && kept.counts_as(Side::Received)
             && is_customer(payee)
         {
-            check(Pattern::ManyPayers, payee, &|| patterns::many_payers(window, payee, rules));
+            check(Pattern::ManyPayers, payee, &|| {
+                patterns::many_payers(window, payee, rules, seen.mean_min)
+            });
         }
         if kept.is_below_limit {
             let account = if kept.kind == PaymentKind::Issue { payee } else { payer };
@@ -87,7 +112,8 @@ impl Detectors {
             });
         }
         if kept.is_plain_transfer()
-            && let Some(cycle) = cycles::find(window, kept.payment, rules.cycle_length_max)
+            && let Some(cycle) =
+                cycles::find(window, kept.payment, rules.cycle_length_max, seen.mean_min)
         {
             cycle.iter().for_each(|it| check(Pattern::Cycle, it.payer, &|| Some(cycle.clone())));
         }
@@ -118,6 +144,12 @@ impl Detectors {
     #[must_use]
     pub const fn dropped_count(&self) -> u64 {
         self.window.dropped
+    }
+
+    /// The latest time of a payment that has left the window early.
+    #[must_use]
+    pub const fn dropped_until(&self) -> TimeMs {
+        self.window.dropped_until
     }
 
     /// `None` for a payment that can be part of no pattern, as most purchases are.

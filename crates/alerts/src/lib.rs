@@ -17,7 +17,7 @@ mod window;
 mod store;
 
 pub use alert::{Alert, EVIDENCE_MAX, Evidence, Pattern};
-pub use detectors::{Detectors, Observation, Rules};
+pub use detectors::{Detectors, MEAN_MIN_UNITS, Observation, PASS_MIN_UNITS, Rules};
 pub use quiet::{QUIET_MAX, Quiet};
 pub use store::{Inbox, Journal, Latest, Progress, StoreError};
 pub use window::Side;

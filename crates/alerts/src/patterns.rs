@@ -10,18 +10,31 @@ use crate::alert::Evidence;
 use crate::detectors::Rules;
 use crate::window::{CLOCK_SKEW_MS, Side, Window};
 
-/// The newest payment of each payer.
+/// Whether the payments add up to `count` times `mean_min`.
+pub(crate) fn add_up(
+    payments: impl Iterator<Item = Evidence>,
+    count: usize,
+    mean_min: Amount,
+) -> bool {
+    let sum = payments.map(|it| it.amount.get()).fold(0, u128::saturating_add);
+    sum >= mean_min.get().saturating_mul(count as u128)
+}
+
+/// The newest payment of each payer. All income counts towards the minimum, so splitting hides nothing.
 pub(crate) fn many_payers(
     window: &Window,
     account: AccountId,
     rules: &Rules,
+    mean_min: Amount,
 ) -> Option<Vec<Evidence>> {
     let mut found = Vec::<Evidence>::new();
-    for kept in window.of(account, Side::Received).filter(|it| it.is_income()) {
+    let income = || window.of(account, Side::Received).filter(|it| it.is_income());
+    for kept in income() {
         if found.iter().all(|it| it.payer != kept.payment.payer) {
             found.push(kept.payment);
             if found.len() == rules.payers {
-                return Some(found);
+                return add_up(income().map(|it| it.payment), rules.payers, mean_min)
+                    .then_some(found);
             }
         }
     }

@@ -19,6 +19,7 @@ use tributary_objects::{ObjectError, ObjectStore};
 use tributary_types::{BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
 
 use crate::alert::Alert;
+use crate::detectors::Rules;
 use crate::quiet::Quiet;
 
 const PROGRESS: &str = "progress.json";
@@ -42,6 +43,9 @@ pub struct Progress {
     /// How many restores the heights take into account.
     pub epoch_count: usize,
     pub quiet: Vec<Quiet>,
+    /// The window was full, and has dropped its payments up to this time.
+    #[serde(default)]
+    pub dropped_until: TimeMs,
 }
 
 /// The writer. A store has only one.
@@ -76,12 +80,25 @@ struct Commit {
 }
 
 impl Progress {
+    /// A start fills the window from this time on. Whether a purchase is kept depends on the income before it.
+    #[must_use]
+    pub fn refill_since(&self, rules: &Rules) -> TimeMs {
+        self.time.minus_ms(rules.window_ms).max(self.dropped_until.minus_ms(rules.pass_ms))
+    }
+
+    /// If the window has been shortened, no account stays quiet for the old one.
+    pub fn follow_window(&mut self, window_ms: u64) {
+        let end = self.time.plus_ms(window_ms);
+        self.quiet.iter_mut().for_each(|it| it.until = it.until.min(end));
+    }
+
     /// Goes back to the cuts of further restores. An alert of a lost block no longer keeps its account quiet.
     pub fn follow_restores(&mut self, epochs: &[Epoch]) {
         for epoch in epochs.iter().skip(self.epoch_count) {
             let cut = |chain| epoch.restore.cut(chain).height;
             self.heights.iter_mut().for_each(|(chain, height)| *height = cut(*chain).min(*height));
             self.quiet.retain(|it| it.block.1 <= cut(it.block.0));
+            self.dropped_until = TimeMs::default();
             self.epoch_count += 1;
         }
     }

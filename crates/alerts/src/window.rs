@@ -23,6 +23,8 @@ pub(crate) struct Window {
     pub(crate) now: TimeMs,
     /// Payments that had to leave before their time.
     pub(crate) dropped: u64,
+    /// The latest time of those.
+    pub(crate) dropped_until: TimeMs,
 }
 
 #[derive(Clone, Copy)]
@@ -45,8 +47,17 @@ type Links = [u64; 2];
 
 impl Window {
     pub(crate) fn new(length_ms: u64, payments_max: usize) -> Self {
-        let (payments, newest, now, dropped) = Default::default();
-        Self { payments, first_number: 1, newest, length_ms, payments_max, now, dropped }
+        let (payments, newest, now, dropped, dropped_until) = Default::default();
+        Self {
+            payments,
+            first_number: 1,
+            newest,
+            length_ms,
+            payments_max,
+            now,
+            dropped,
+            dropped_until,
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -62,6 +73,8 @@ impl Window {
 
     pub(crate) fn add(&mut self, kept: Kept) {
         if self.payments.len() >= self.payments_max {
+            let oldest = self.payments.front().map(|it| it.0.payment.time);
+            self.dropped_until = self.dropped_until.max(oldest.unwrap_or_default());
             self.remove_oldest();
             self.dropped += 1;
         }

@@ -1,9 +1,11 @@
-//! The patterns, the way through a store, and the errors on labelled transfers.
+//! The patterns, and the way through a store.
 
 #![cfg(test)]
 
+#[path = "alerts/defaults.rs"]
+mod defaults;
+
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use tributary_alerts::{
     Alert, Detectors, Inbox, Journal, Observation, Pattern, Progress, Quiet, Rules, Side,
@@ -11,7 +13,6 @@ use tributary_alerts::{
 use tributary_chain::epoch::{Cut, Epoch, Restore, ShortId};
 use tributary_chain::operation::AssetEntry;
 use tributary_objects::ObjectStore;
-use tributary_testing::needs;
 use tributary_types::PaymentKind::{Issue, Payment as Purchase, Refund, Transfer};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -64,6 +65,7 @@ fn observe<T>(
         asset: &asset,
         limits,
         pass_min: Amount::new(100),
+        mean_min: Amount::new(0),
     })
 }
 
@@ -187,15 +189,24 @@ fn a_restart_after_any_payment_raises_the_same_alerts() {
         (Transfer, names[it % 5], names[(it + 1 + it * it % 4) % 5], 950, it as u64 * 59)
     };
     let rows: Vec<_> = (0..80).map(row).collect();
-    let all = detect(&mut Detectors::new(Rules { payers: 2, ..RULES }, &[]), &rows);
+    let roomy = Rules { payers: 2, ..RULES };
+    let all = detect(&mut Detectors::new(roomy, &[]), &rows);
     assert!(Pattern::ALL.iter().all(|pattern| all.iter().any(|it| it.pattern == *pattern)));
-    for stop in 1..rows.len() {
-        let mut first = Detectors::new(Rules { payers: 2, ..RULES }, &[]);
-        let before = detect(&mut first, &rows[..stop]);
-        let mut second = Detectors::new(Rules { payers: 2, ..RULES }, &first.quiet());
-        let window = rows[..stop].iter().filter(|it| it.4 + DAY >= rows[stop - 1].4);
-        window.for_each(|row| observe(*row, |it| second.remember(it)));
-        assert_eq!([before, detect(&mut second, &rows[stop..])].concat(), all);
+    for rules in [roomy, Rules { payments_max: 12, ..roomy }] {
+        let all = detect(&mut Detectors::new(rules, &[]), &rows);
+        for stop in 1..rows.len() {
+            let mut first = Detectors::new(rules, &[]);
+            let before = detect(&mut first, &rows[..stop]);
+            let (time, dropped_until) =
+                (TimeMs::new(rows[stop - 1].4 * MINUTE_MS), first.dropped_until());
+            let since =
+                Progress { time, dropped_until, ..Progress::default() }.refill_since(&rules);
+            let mut second = Detectors::new(rules, &first.quiet());
+            let window = rows[..stop].iter().filter(|it| it.4 * MINUTE_MS >= since.get());
+            window.for_each(|row| observe(*row, |it| second.remember(it)));
+            assert!(second.dropped_count() <= 2, "it reads little that does not fit");
+            assert_eq!([before, detect(&mut second, &rows[stop..])].concat(), all);
+        }
     }
 }
 
@@ -245,6 +256,7 @@ fn a_restore_takes_the_progress_back_to_its_cut_once() {
     let mut progress = Progress {
         heights: [(chain, height(9))].into(),
         quiet: vec![quiet(5), quiet(6)],
+        dropped_until: time,
         ..Progress::default()
     };
     let restore =
@@ -252,62 +264,24 @@ fn a_restore_takes_the_progress_back_to_its_cut_once() {
     let epochs = Epoch::append(&[], restore, Hash::ZERO, time);
     progress.follow_restores(&epochs);
     assert_eq!((progress.heights[&chain], &progress.quiet[..]), (height(5), &[quiet(5)][..]));
+    assert_eq!(progress.dropped_until, TimeMs::default());
     progress.heights.insert(chain, height(8));
     progress.follow_restores(&epochs);
     assert_eq!(progress.heights[&chain], height(8));
 }
 
-/// The labels can be told from the amounts, so all transfers get the same one. A step counts as a day.
 #[test]
-fn errors_on_labelled_transfers() {
-    let Some(folder) = needs::shared("data/consortium/aml") else { return };
-    let [nodes, transfers] = ["nodes.csv", "transactions.csv"]
-        .map(|it| std::fs::read_to_string(folder.join(it)).unwrap());
-    let table = |text: &str| {
-        Vec::from_iter(
-            text.lines().skip(1).map(|it| Vec::from_iter(it.split(',').map(str::to_owned))),
-        )
-    };
-    let labelled: BTreeSet<_> =
-        table(&nodes).iter().filter(|it| it[1] == "1").map(|it| account(&it[0])).collect();
-    let transfers = table(&transfers);
-    let rows = transfers.iter().filter(|it| it[0] != it[1]);
-    let rows: Vec<_> = rows
-        .map(|it| (Transfer, &*it[0], &*it[1], 1, it[3].parse::<u64>().unwrap() * DAY))
-        .collect();
-    let measure = |pattern: Pattern, days: u64, size: usize| {
-        let (payers, cycle_length_max) =
-            if pattern == Pattern::Cycle { (0, size) } else { (size, 0) };
-        let rules = Rules {
-            window_ms: days * DAY * MINUTE_MS,
-            payments_max: 1_000_000,
-            payers,
-            cycle_length_max,
-            pass_ms: 0,
-            ..RULES
-        };
-        let began = Instant::now();
-        let flagged: BTreeSet<_> =
-            detect(&mut Detectors::new(rules, &[]), &rows).iter().map(|it| it.account).collect();
-        let (right, count) = (flagged.intersection(&labelled).count(), flagged.len());
-        let (precision, recall) =
-            (right as f64 / count as f64, right as f64 / labelled.len() as f64);
-        println!(
-            "{pattern:?} {size}, {days} days: {right} of {count}, precision {precision:.2}, recall {recall:.3}, {:?}",
-            began.elapsed()
-        );
-        (right, count)
-    };
-    assert_eq!((labelled.len(), rows.len()), (1_804, 120_543));
-    // The data's own baseline, which other code has computed. Its seven steps include both ends.
-    assert_eq!(measure(Pattern::ManyPayers, 8, 6), (187, 500));
-    for (pattern, days, size) in [
-        (Pattern::ManyPayers, 1, 10),
-        (Pattern::ManyPayers, 7, 10),
-        (Pattern::Cycle, 1, 6),
-        (Pattern::Cycle, 7, 6),
-        (Pattern::Cycle, 30, 6),
-    ] {
-        measure(pattern, days, size);
+fn progress_of_release_0_3_opens_and_a_shorter_window_ends_the_quiet_sooner() {
+    let rows = |minute| ["a", "b", "c"].map(|it| (Transfer, it, "z", 5, minute));
+    let mut long = Detectors::new(Rules { window_ms: 30 * RULES.window_ms, ..RULES }, &[]);
+    assert_eq!(detect(&mut long, &rows(1)).len(), 1);
+    let time = TimeMs::new(MINUTE_MS);
+    let saved = serde_json::json!({
+        "since": time, "time": time, "heights": {}, "epoch_count": 0, "quiet": long.quiet(),
+    });
+    let mut progress: Progress = serde_json::from_value(saved).unwrap();
+    progress.follow_window(RULES.window_ms);
+    for (minute, count) in [(DAY, 0), (DAY + 1, 1)] {
+        assert_eq!(detect(&mut Detectors::new(RULES, &progress.quiet), &rows(minute)).len(), count);
     }
 }

@@ -1,5 +1,6 @@
 //! Alerts on their way from the observer to commands, HTTP, webhooks and pages.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::time::Duration;
 
@@ -46,6 +47,25 @@ fn patterns(alerts: &[Value]) -> Vec<&str> {
     patterns
 }
 
+/// With the observer's settings, a backtest finds what the observer has found.
+fn check_backtest(cluster: &Cluster, live: &[Value]) {
+    let config = cluster.path().join("observer/config.toml").display().to_string();
+    let pairs = |all: &[Value]| {
+        BTreeSet::from_iter(all.iter().map(|it| format!("{} {}", it["pattern"], it["account"])))
+    };
+    let line = ["aml-alerts", "backtest", config.as_str()];
+    // Six deposits and nine transfers.
+    wait_until("the warehouse", WAIT, || {
+        cluster.run_raw(&line).status.success() && cluster.json(&line)["tested"] == 15
+    });
+    assert_eq!(pairs(cluster.json(&line)["alerts"].as_array().expect("a list")), pairs(live));
+    let fewer = ["many_payers: alerts 0", "Flagged 4 of 6", "raise --count"];
+    cluster.says(&format!("aml-alerts backtest {config} --set payers=0 --count 1"), 0, &fewer);
+    cluster.says("aml-alerts backtest", 0, &["Flagged 0 of 6", "from 100.00 GBP"]);
+    cluster.says("aml-alerts backtest --set payees=3", 2, &["payees"]);
+    cluster.says("aml-alerts backtest --set alerts.payers=1", 2, &["from 2 to 100"]);
+}
+
 #[test]
 fn each_pattern_alerts_once_despite_a_kill_and_an_officer_closes_or_blocks() {
     let cluster = watched_cluster();
@@ -66,6 +86,7 @@ fn each_pattern_alerts_once_despite_a_kill_and_an_officer_closes_or_blocks() {
         patterns(&all),
         ["below_limit", "cycle", "cycle", "cycle", "many_payers", "pass_through"]
     );
+    check_backtest(&cluster, &all);
     let below = all.iter().find(|it| it["pattern"] == "below_limit").unwrap();
     assert_eq!((&below["payment_count"], &below["limit_amount"]), (&json!(3), &json!("1000")));
     assert_eq!(Vec::from_iter(receiver.taken(6).iter().map(|it| it["data"].clone())), all);

@@ -1,5 +1,7 @@
 //! `aml-alerts`: lists, follows and closes the alerts about the institution's accounts.
 
+mod backtest;
+
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
@@ -14,6 +16,7 @@ use tributary_gateway::compliance::alerts::{
 use tributary_gateway::compliance::fetch::{self, FETCH_INTERVAL};
 use tributary_objects::Location;
 
+use self::backtest::BacktestArguments;
 use super::DecisionArguments;
 use crate::connect::connect;
 use crate::exit::{WrongUsage, tell};
@@ -39,6 +42,16 @@ pub struct AlertsArguments {
 
 #[derive(Debug, Subcommand)]
 enum AlertsCommand {
+    #[command(flatten)]
+    Queue(QueueCommand),
+    /// Try settings on the payments in the warehouse.
+    ///
+    /// It shows the alerts that they would have raised, and changes nothing.
+    Backtest(BacktestArguments),
+}
+
+#[derive(Debug, Subcommand)]
+enum QueueCommand {
     /// List the alerts, newest first.
     List {
         /// Either open or closed.
@@ -83,6 +96,13 @@ struct Session<'a> {
 }
 
 pub async fn run(root: &Path, arguments: AlertsArguments, format: Format) -> Result<()> {
+    let command = match arguments.command {
+        AlertsCommand::Queue(command) => command,
+        AlertsCommand::Backtest(_) if arguments.store.is_some() => {
+            return Err(WrongUsage("a backtest takes --warehouse, not --store".to_owned()).into());
+        }
+        AlertsCommand::Backtest(it) => return backtest::run(root, it, format).await,
+    };
     let (client, database) = (connect(root).await?, crate::database::open(root)?);
     let store = arguments.store.or_else(|| crate::gateway::api::local_alerts(root));
     let inbox = store.map(|it| fetch::inbox(&it, client.access(), client.cluster())).transpose()?;
@@ -91,8 +111,8 @@ pub async fn run(root: &Path, arguments: AlertsArguments, format: Format) -> Res
     if let Err(error) = session.fetch().await {
         tell(&format!("warning: {error:#}"));
     }
-    match arguments.command {
-        AlertsCommand::List { state, count, before } => {
+    match command {
+        QueueCommand::List { state, count, before } => {
             let range = AlertRange::Before(before.map(|it| it.0));
             let all = alerts::list(&session.database, Some(state), range, count.into()).await?;
             if let Some(last) = all.get(usize::from(count) - 1) {
@@ -101,9 +121,9 @@ pub async fn run(root: &Path, arguments: AlertsArguments, format: Format) -> Res
             let rows = session.rows(&all).await;
             output::print(format, &rows, &Vec::from_iter(all.into_iter().map(ShownAlert::from)))
         }
-        AlertsCommand::Follow { after } => session.follow(after).await,
-        AlertsCommand::Show { id } => session.show(&id).await,
-        AlertsCommand::Close { id, block, decision } => {
+        QueueCommand::Follow { after } => session.follow(after).await,
+        QueueCommand::Show { id } => session.show(&id).await,
+        QueueCommand::Close { id, block, decision } => {
             let stored = session.find(&id).await?;
             let decision = decision.logged(&session.database, alerts::action(block), &id).await?;
             if block && !stored.has_blocked {

@@ -3,8 +3,11 @@
 //! The store alone knows how far this has come. While it is down, the detectors wait.
 
 mod amounts;
+pub mod backtest;
 mod blocks;
 pub mod settings;
+#[cfg(test)]
+mod tests;
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -110,11 +113,12 @@ impl<'a> Watch<'a> {
             Journal::open(store.clone(), cluster, wall_clock().minus_ms(rules.window_ms))?;
         let mut progress = journal.progress().clone();
         progress.follow_restores(&epochs.begun);
+        progress.follow_window(rules.window_ms);
         let watch = Self {
             observed,
             settings,
             journal,
-            blocks: Blocks::new(observed, cluster, &progress, rules.window_ms),
+            blocks: Blocks::new(observed, cluster, &progress, &rules),
             amounts: Amounts::default(),
             detectors: Detectors::new(rules, &progress.quiet),
             progress,
@@ -175,7 +179,9 @@ impl<'a> Watch<'a> {
         if heights != self.progress.heights
             && self.committed.is_none_or(|it| it.elapsed() >= interval)
         {
-            let progress = Progress { heights, quiet: self.detectors.quiet(), ..self.progress };
+            let dropped_until = self.progress.dropped_until.max(self.detectors.dropped_until());
+            let progress =
+                Progress { heights, quiet: self.detectors.quiet(), dropped_until, ..self.progress };
             self.journal.commit(progress.clone(), &self.alerts)?;
             (self.progress, self.committed) = (progress, Some(Instant::now()));
             for alert in self.alerts.drain(..) {

@@ -6,22 +6,22 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::Args;
 use serde_json::json;
 use tributary_client::compliance::{
     Consequence, PolicyId, PolicyVersion, Release, ReleasedPolicy, Rule, Scope,
 };
 use tributary_client::{Balance, Client, Hash, TimeMs};
-use tributary_objects::{Location, ObjectStore};
+use tributary_objects::Location;
 use tributary_reports::currency;
-use tributary_warehouse::{Scope as WarehouseScope, Summary, Warehouse};
+use tributary_warehouse::{Scope as WarehouseScope, Summary};
 
 use self::replay::Replay;
 use super::file::{self, consequence_word};
 use super::release::ScopeOptions;
 use crate::accounts::names::HurriedLabels;
-use crate::audit::warehouse::{ATTEMPTS_MAX, local_store};
+use crate::audit::warehouse::{fold_blocks, local_store};
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print, print_line};
@@ -66,7 +66,8 @@ pub async fn run(
     let (period, cluster) = (arguments.period.range()?, *client.cluster());
     let rules = file::compile(client, &arguments.file, format).await?;
     let scope = arguments.scope.over(client, Scope::default()).await?;
-    let location = arguments.store.map_or_else(|| local_store(&Layout::new(root)), Ok)?;
+    let location =
+        arguments.store.map_or_else(|| local_store(&Layout::new(root), "--store"), Ok)?;
     let owner = arguments.own.then(|| client.institution());
     let policy = PolicyId { owner, name: "trial".parse()? };
     let tried = rules.clone();
@@ -141,7 +142,7 @@ async fn report(
     Ok(())
 }
 
-/// Begins again if a merge has replaced a file.
+/// From the first block on, because totals and balances need what came before the period.
 fn read(
     location: &Location,
     cluster: Hash,
@@ -152,24 +153,10 @@ fn read(
 ) -> Result<(Replay, Summary)> {
     let release = Release { policy, scope, version: Some(1), canary: None };
     let table = PolicyVersion { policy, version: 1, rules: rules.to_vec() };
-    let (released, store) =
-        (ReleasedPolicy::new(release, vec![table]), ObjectStore::open(location)?);
-    let (mut warehouse, mut attempts) = (Warehouse::open(&store)?, 1);
-    ensure!(warehouse.summary().cluster == cluster, "the warehouse is of another cluster");
-    loop {
-        let mut replay = Replay::new(released.clone(), warehouse.summary().scope, period.clone());
-        let read = warehouse.history().and_then(|mut history| {
-            while let Some(block) = history.next_block()?.filter(|it| it.time < period.end) {
-                replay.add(&block);
-            }
-            Ok(())
-        });
-        let summary = warehouse.summary();
-        let Err(error) = read else { return Ok((replay, summary)) };
-        warehouse = Warehouse::open(&store)?;
-        if warehouse.summary().entry == summary.entry || attempts == ATTEMPTS_MAX {
-            return Err(error.into());
-        }
-        attempts += 1;
-    }
+    let released = ReleasedPolicy::new(release, vec![table]);
+    let new = |scope| Ok(Replay::new(released.clone(), scope, period.clone()));
+    fold_blocks(location, cluster, TimeMs::default()..period.end, new, |replay, block| {
+        replay.add(block);
+        Ok(())
+    })
 }

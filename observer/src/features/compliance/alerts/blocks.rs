@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
-use tributary_alerts::{Progress, Side};
+use tributary_alerts::{Progress, Rules, Side};
 use tributary_client::{ChainStatus, Payment};
 use tributary_host::observer::Observed;
 use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
@@ -49,14 +49,14 @@ impl<'a> Blocks<'a> {
         observed: &'a Observed,
         cluster: Hash,
         progress: &Progress,
-        window_ms: u64,
+        rules: &Rules,
     ) -> Self {
         Self {
             observed,
             cluster,
             saved: progress.heights.clone(),
             since: progress.since,
-            repeated_since: progress.time.minus_ms(window_ms),
+            repeated_since: progress.refill_since(rules),
             chains: BTreeMap::new(),
             horizon: None,
         }
@@ -157,15 +157,20 @@ impl<'a> Blocks<'a> {
                 .with_context(|| {
                     format!("block {height} of chain {chain} has other outcomes than its body")
                 })?;
-        let mut payments = Vec::with_capacity(completed.len());
-        for it in completed {
-            match it {
-                Completed::Payment(payment) => payments.push((payment, None)),
-                Completed::Exchange { sent, received } => {
-                    payments.extend([(sent, Some(Side::Sent)), (received, Some(Side::Received))]);
-                }
+        Ok(Some(Block { chain, height, time, payments: with_sides(completed), is_new }))
+    }
+}
+
+/// For [`Block::payments`].
+pub(super) fn with_sides(completed: Vec<Completed>) -> Vec<(Payment, Option<Side>)> {
+    let mut payments = Vec::with_capacity(completed.len());
+    for it in completed {
+        match it {
+            Completed::Payment(payment) => payments.push((payment, None)),
+            Completed::Exchange { sent, received } => {
+                payments.extend([(sent, Some(Side::Sent)), (received, Some(Side::Received))]);
             }
         }
-        Ok(Some(Block { chain, height, time, payments, is_new }))
     }
+    payments
 }

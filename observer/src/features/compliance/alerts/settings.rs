@@ -39,9 +39,13 @@ pub struct AlertSettings {
     /// The sum that leaves may differ by this share from the sum that has come.
     #[serde(default = "percent_default")]
     pub pass_percent: u8,
-    /// Smaller sums may pass through, such as `["GBP=500.00"]`. In other currencies any sum counts.
+    /// Smaller sums may pass through, such as `["GBP=500.00"]`. In other currencies it is 1,000 whole units.
     #[serde(default)]
     pub pass_minimums: Vec<CurrencyAmount>,
+    /// Many payers and cycles count from this amount per payer or transfer, such as `["GBP=100.00"]`. In other
+    /// currencies it is 100 whole units, or 0 if `pass_minimums` names the currency.
+    #[serde(default)]
+    pub minimums: Vec<CurrencyAmount>,
     /// The most transfers of a cycle. With 0, cycles raise no alert.
     #[serde(default = "cycle_length_max_default")]
     pub cycle_length_max: usize,
@@ -53,7 +57,7 @@ pub struct AlertSettings {
 pub struct CurrencyAmount(AssetCode, String);
 
 const fn window_seconds_default() -> u32 {
-    86_400
+    2_592_000
 }
 
 const fn payments_max_default() -> usize {
@@ -61,7 +65,7 @@ const fn payments_max_default() -> usize {
 }
 
 const fn payers_default() -> usize {
-    10
+    13
 }
 
 const fn percent_default() -> u8 {
@@ -77,7 +81,7 @@ const fn pass_seconds_default() -> u32 {
 }
 
 const fn cycle_length_max_default() -> usize {
-    6
+    4
 }
 
 impl AlertSettings {
@@ -105,10 +109,19 @@ impl AlertSettings {
     /// Amounts in currencies that were added later are checked when the observer learns of those.
     pub(crate) fn check(&self, assets: &[AssetEntry]) -> Result<()> {
         ObjectStore::open(&self.store)?;
-        for amount in self.limits.iter().chain(&self.pass_minimums) {
+        for amount in self.amounts() {
             assets.iter().try_for_each(|asset| amount.in_asset(asset).map(drop))?;
         }
         Ok(())
+    }
+
+    /// The amounts in none of these currencies.
+    pub(super) fn unknown(&self, assets: &[AssetEntry]) -> Vec<&CurrencyAmount> {
+        self.amounts().filter(|amount| assets.iter().all(|it| it.code != amount.0)).collect()
+    }
+
+    fn amounts(&self) -> impl Iterator<Item = &CurrencyAmount> {
+        self.limits.iter().chain(&self.pass_minimums).chain(&self.minimums)
     }
 
     pub(super) fn rules(&self) -> Rules {
@@ -126,10 +139,6 @@ impl AlertSettings {
 }
 
 impl CurrencyAmount {
-    pub(super) const fn currency(&self) -> AssetCode {
-        self.0
-    }
-
     /// `None` if it is in another currency.
     pub(super) fn in_asset(&self, asset: &AssetEntry) -> Result<Option<Amount>> {
         let amount = (self.0 == asset.code).then(|| self.1.parse::<AmountText>()?.in_asset(asset));
