@@ -28,9 +28,9 @@ COMMANDS = """merchants open shop --currency GBP
     accounts open bob --currency GBP
     accounts open cat --currency GBP
     pay issuer ann 100.00
-    pay ann bob 50.00
-    pay bob cat 50.00
-    pay cat ann 50.00
+    pay ann bob 100.00
+    pay bob cat 100.00
+    pay cat ann 100.00
     withdrawals create --customer ann 1.00 --key out
     records add deal limit.toml
     policy publish limit.toml

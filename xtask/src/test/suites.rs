@@ -25,7 +25,7 @@ const ROWS: &[(&str, Suite, &[&str])] = &[
     (SIMULATIONS, Check, &["quick::", "seeds::"]),
     // These need PostgreSQL, `../shared`, IPv6, root, `openssl` or `prlimit`.
     ("tributary-database::database", Check, &[]),
-    ("tributary-alerts::alerts", Test, &["errors_on_labelled_transfers"]),
+    ("tributary-alerts::alerts", Test, &["defaults::errors_on_"]),
     ("tributary-import::files", Test, &["forms::the_retail_data"]),
     ("tributary-objects", Test, &["tests::a_pod_trades"]),
     ("tributary-screening::screening", Check, &["a_listed_party", "a_wrong_file"]),
