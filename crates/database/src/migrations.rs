@@ -9,7 +9,7 @@ use sqlx::{AnyConnection, AssertSqlSafe, Executor as _, SqlSafeStr as _};
 
 use crate::error::{Error, Result, file_damage};
 
-pub(crate) const MIGRATIONS: [(&str, &str); 14] = [
+pub(crate) const MIGRATIONS: [(&str, &str); 15] = [
     ("base", include_str!("../migrations/1-base.sql")),
     ("names", include_str!("../migrations/2-names.sql")),
     ("texts", include_str!("../migrations/3-texts.sql")),
@@ -24,6 +24,7 @@ pub(crate) const MIGRATIONS: [(&str, &str); 14] = [
     ("withdrawal events", include_str!("../migrations/12-withdrawal-events.sql")),
     ("withdrawal proofs", include_str!("../migrations/13-withdrawal-proofs.sql")),
     ("live screening", include_str!("../migrations/14-live-screening.sql")),
+    ("iso20022", include_str!("../migrations/15-iso20022.sql")),
 ];
 
 /// The server ends the session of a client that vanishes during a migration, and nobody queues behind
