@@ -160,6 +160,9 @@ pub struct Iso20022Settings {
     /// For so long, the gateway tries to pay an order. If it is not set, it is 3,600. The most is 86,400.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_seconds: Option<u32>,
+    /// Takes transfers without a UETR, and derives it from their `TxId`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub derive_uetr: bool,
 }
 
 impl Iso20022Settings {
