@@ -52,6 +52,9 @@ pub struct ServeArguments {
     /// The institution of a BIC or member id in those, such as BRAVGB2L=bravo.
     #[arg(long, value_name = "ID=INSTITUTION", requires = "iso20022", value_parser = parse_agent)]
     agent: Vec<(String, String)>,
+    /// Take transfers without a UETR, and derive it from their TxId.
+    #[arg(long, requires = "iso20022")]
+    derive_uetr: bool,
     /// Neither write nor read the index of payments.
     #[arg(long)]
     no_index: bool,
@@ -76,6 +79,7 @@ impl ServeArguments {
             iso20022: self.iso20022.then(|| Iso20022Settings {
                 agents: self.agent.into_iter().collect(),
                 timeout_seconds: None,
+                derive_uetr: self.derive_uetr,
             }),
             ..local_settings(root, self.listen, self.allow_webhooks)
         }
