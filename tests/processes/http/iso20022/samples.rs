@@ -80,7 +80,7 @@ fn the_published_samples_are_forwarded() {
     let [cover, no_account, invalid] = &refused[..] else { panic!("{refused:#?}") };
     assert!(cover.contains("p.2.3.1.a_pacs.008") && cover.contains("SttlmMtd"), "{cover}");
     assert!(no_account.contains("Scenario4") && no_account.contains("CdtrAcct"), "{no_account}");
-    assert!(invalid.starts_with("mojaloop") && invalid.contains("35 characters"), "{invalid}");
+    assert!(invalid.starts_with("mojaloop") && invalid.contains("lacks Cdtr/Nm"), "{invalid}");
     for name in ["rtp-pacs008.xml", "rtp-camt056.refund.xml"] {
         let names = read(published.join(name)).unwrap().party_names();
         assert_eq!(names, ["MRS. GREEN", "Participant Valid model"]);
