@@ -6,14 +6,16 @@
 //!
 //! `intake` checks an order, and `identity` binds its id in the database. `payment_orders` takes it as far as it
 //! can, any number of times, and `upkeep` does that for pending ones. `cases` passes on what moves no money.
-//! The ledger alone tells what is paid.
+//! `uetrs` finds the UETR where a message has none. The ledger alone tells what is paid.
 
 pub mod arrivals;
 pub mod cases;
 mod identity;
 pub mod intake;
 mod payment_orders;
+mod requests;
 pub(crate) mod routes;
+mod uetrs;
 pub mod upkeep;
 
 use serde::{Deserialize, Serialize};
@@ -32,6 +34,8 @@ pub const TOPIC: &str = "iso20022";
 const KEPT_MS: u64 = 400 * DAY_MS;
 /// A message may be dated a day ahead, and clocks differ. Within this age, the ledger still has its key.
 const AGE_MS_MAX: u64 = KEPT_MS - 2 * DAY_MS;
+/// The reply to an empty body. Release 0.3 replies nothing, and refuses the notice of a merchant's transfer.
+const TAKES_MERCHANTS: &str = "merchants";
 
 /// The body of a message on [`TOPIC`]. An empty body only asks whether a gateway serves the topic.
 #[derive(Serialize, Deserialize)]
@@ -54,9 +58,9 @@ impl From<Invalid> for Problem {
     }
 }
 
-/// Fails unless a gateway of that institution serves the topic.
-async fn probe(client: &Client, to: InstitutionId) -> Result<(), Problem> {
-    send(client, to, Vec::new()).await.map(drop)
+/// Fails unless a gateway of that institution serves the topic. Returns whether a merchant can be the debtor.
+async fn probe(client: &Client, to: InstitutionId) -> Result<bool, Problem> {
+    Ok(send(client, to, Vec::new()).await?.body == TAKES_MERCHANTS.as_bytes())
 }
 
 /// A refusal is the problem `wrong_state`.

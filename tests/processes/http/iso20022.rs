@@ -1,7 +1,10 @@
 //! The systems of two banks speak ISO 20022 with their gateways. Every message is checked against its schema.
 
+mod merchants;
 mod messages;
 mod retries;
+mod samples;
+mod uetrs;
 
 use std::fs;
 use std::time::Duration;
@@ -12,14 +15,13 @@ use tokio::runtime::Runtime;
 use tributary_client::{
     Amount, InstitutionId, PaymentDraft, Request, SigningKey, fingerprint, wall_clock,
 };
-use tributary_reports::iso20022::{Document, Uetr};
+use tributary_reports::iso20022::Uetr;
 use tributary_reports::times::{DAY_MS, iso};
 
 use self::messages::{Transfer, answer, check, give_back, recall, transfers, uetr};
 use super::Reply;
 use super::bank::{Bank, TWO_BANKS};
 use crate::cluster::{Cluster, eventually, scratch, wait_until};
-use crate::data::shared;
 use crate::packs::shorten_id_window;
 use crate::statements::check_schema;
 
@@ -103,18 +105,6 @@ fn two_banks(cluster: &Cluster) -> (Bank<'_>, Bank<'_>) {
 }
 
 #[test]
-fn the_samples_are_read() {
-    let Some(folder) = shared("consortium/iso20022") else { return };
-    let read = |name| Document::read(&fs::read(folder.join(name)).unwrap()).unwrap();
-    let [order] = &read("sample-pacs.008.xml").orders().unwrap()[..] else { panic!("one") };
-    assert_eq!(order.amount.in_minor_units(2).unwrap().get(), 5_174);
-    assert_eq!(all(valid(&order.forwarded), "Nb"), ["INV34563"]);
-    let status = read("sample-pacs.002.xml");
-    assert_eq!(status.case().unwrap().uetr, order.original.uetr);
-    valid(&status.to_forwarded().unwrap());
-}
-
-#[test]
 fn a_transfer_is_checked_paid_once_recalled_and_returned() {
     let cluster = Cluster::up(TWO_BANKS);
     let (mut alpha, bravo) = two_banks(&cluster);
@@ -151,6 +141,7 @@ fn a_transfer_is_checked_paid_once_recalled_and_returned() {
 
     recalls_and_returns_reach_the_other_bank(&alpha, &bravo, id);
     one_uetr_of_two_banks_is_returned_to_each(&alpha, &bravo);
+    merchants::a_merchant_pays_and_gets_returns(&alpha, &bravo);
 
     assert_eq!(alpha.api.send("DELETE", "/v1/customers/ann/payment-texts", &[], "").status, 204);
     assert_eq!(alpha.status_of(&order), "ACSC");
@@ -159,7 +150,14 @@ fn a_transfer_is_checked_paid_once_recalled_and_returned() {
         alpha.use_key(rights);
         alpha.post_xml(&transfers(&[to_bob(3, "1")]), "wait=60").has_problem(403, "forbidden");
     }
-    drop((alpha, bravo));
+    alpha.use_key("--scopes messages,pay");
+    assert_eq!(
+        alpha.status_of(&transfers(&[Transfer { debtor: "works", ..to_bob(42, "1") }])),
+        "RJCT AC02"
+    );
+    drop(alpha);
+    uetrs::a_txid_pays_once_and_names_its_transfer(&cluster, &bravo);
+    drop(bravo);
     retries::no_version_pays_twice(&cluster);
     cluster.says("books", 0, &[]);
 }
@@ -253,7 +251,7 @@ fn each_mistake_is_rejected_for_good(alpha: &Bank, bravo: &Bank) {
         (dated(now.minus_ms(399 * DAY_MS)), "at most 398 days old"),
         (dated(now.plus_ms(2 * DAY_MS)), "one day ahead"),
         (good.replace("<NbOfTxs>2", "<NbOfTxs>3"), "NbOfTxs"),
-        (good.replace("001.08", "001.02"), "pacs.008.001.02 is none of"),
+        (good.replace("001.08", "001.15"), "pacs.008.001.15 is none of"),
         (good.replace("</Cdtr>", "<Nm>Eve</Nm></Cdtr>"), "more than once"),
         (good[..good.len() / 2].to_owned(), "line"),
     ] {

@@ -14,6 +14,8 @@ const INBOX: &str =
     "SELECT id, received, kind, uetr, sender, account, payment, document, payer FROM iso_inbox";
 /// Other writers wait for each statement.
 const STATEMENT_ROWS_MAX: u32 = 1_000;
+/// Stands for no sender in `iso_names`.
+const OWN: i64 = -1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OrderRow {
@@ -49,7 +51,85 @@ pub struct InboxRow {
     pub document: Option<String>,
 }
 
+/// What a message can call a transfer instead of its UETR.
+#[derive(Debug, Clone, Copy)]
+pub enum Name<'a> {
+    /// The `TxId` of an own order. A trigger also claims it, for release 0.3.
+    Sent(&'a str),
+    /// The UETR that a retry has added to an own order.
+    Alias(&'a str),
+    /// The `TxId` of a transfer that has arrived.
+    Arrived(&'a str),
+    /// An id of a recall that has arrived.
+    Recall(&'a str),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NameRow {
+    /// `None` for an own order.
+    pub sender: Option<InstitutionId>,
+    pub uetr: String,
+    /// The transfer came without a UETR, so it shares its name with no other.
+    pub is_derived: bool,
+    /// Transfers with other UETRs have this name too.
+    pub is_shared: bool,
+    /// Of the latest claim, so that the name lasts as long as its transfers.
+    pub received: TimeMs,
+}
+
+impl Name<'_> {
+    fn text(self) -> String {
+        match self {
+            Self::Sent(id) => format!("sent {id}"),
+            Self::Alias(uetr) => format!("alias {uetr}"),
+            Self::Arrived(id) => format!("arrived {id}"),
+            Self::Recall(id) => format!("recall {id}"),
+        }
+    }
+}
+
 impl Database {
+    /// One row for each sender that has used the name.
+    pub async fn iso_names(&self, name: Name<'_>) -> Result<Vec<NameRow>> {
+        let query = "SELECT NULLIF(sender, ?), uetr, is_derived, is_shared, received FROM iso_names WHERE name = ?";
+        self.rows(sql!(query, OWN, name.text())).await?.iter().map(read_name).collect()
+    }
+
+    /// Returns the first claim. One for another UETR makes the name shared, unless one of the two is derived.
+    pub async fn claim_iso_name(&self, name: Name<'_>, new: &NameRow) -> Result<NameRow> {
+        let NameRow { sender, uetr, is_derived, is_shared, received } = new;
+        let claim = "INSERT INTO iso_names AS kept VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (name, sender) DO UPDATE SET \
+            is_shared = CASE WHEN kept.uetr = excluded.uetr THEN kept.is_shared ELSE 1 END, \
+            received = CASE WHEN kept.received < excluded.received THEN excluded.received ELSE kept.received END \
+            WHERE kept.uetr = excluded.uetr OR kept.is_derived + excluded.is_derived = 0";
+        let number = sender.map_or(OWN, |it| i64::from(it.get()));
+        self.execute(sql!(claim, name.text(), number, uetr, is_derived, is_shared, received))
+            .await?;
+        let kept = self.iso_names(name).await?.into_iter().find(|it| it.sender == *sender);
+        kept.ok_or_else(|| Error::Failed(format!("the name of {uetr} is gone")))
+    }
+
+    /// The next orders that may be older than the table of names. `None` once all have their names.
+    pub async fn unnamed_iso_orders(&self, limit: u32) -> Result<Option<Vec<OrderRow>>> {
+        let Some(row) = self.row(sql!("SELECT named_through FROM iso_naming")).await? else {
+            return Ok(None);
+        };
+        let after: String = row.get(0)?;
+        let query = Sql::new(ORDERS).and(sql!("WHERE id > ? ORDER BY id LIMIT ?", after, limit));
+        self.rows(query).await?.iter().map(read_order).collect::<Result<_>>().map(Some)
+    }
+
+    /// Up to the order with this id, or else all.
+    pub async fn mark_iso_orders_named(&self, last: Option<&str>) -> Result<()> {
+        let statement = match last {
+            Some(id) => {
+                sql!("UPDATE iso_naming SET named_through = ? WHERE named_through < ?", id, id)
+            }
+            None => sql!("DELETE FROM iso_naming"),
+        };
+        self.execute(statement).await.map(drop)
+    }
+
     /// Returns the row that has this id: an earlier one, or `new`.
     pub async fn bind_iso_order(&self, new: &OrderRow) -> Result<OrderRow> {
         let OrderRow { id, received, content, account, document, payee, rejection, due } = new;
@@ -161,7 +241,13 @@ impl Database {
         ] {
             has_more |= self.execute(sql!(delete, before, STATEMENT_ROWS_MAX)).await? > 0;
         }
-        Ok(has_more)
+        if has_more {
+            return Ok(true);
+        }
+        // Names go after their orders. The outer condition spares one that is claimed again meanwhile.
+        let delete = "DELETE FROM iso_names WHERE received < ? AND (name, sender) IN \
+                      (SELECT name, sender FROM iso_names WHERE received < ? LIMIT ?)";
+        Ok(self.execute(sql!(delete, before, before, STATEMENT_ROWS_MAX)).await? > 0)
     }
 
     /// `whose` is a condition on `account` or `payment`. Returns whether a document was erased.
@@ -197,6 +283,16 @@ fn read_order(row: &Row) -> Result<OrderRow> {
         payee: row.optional(5)?,
         rejection: row.optional(6)?,
         due: row.optional(7)?,
+    })
+}
+
+fn read_name(row: &Row) -> Result<NameRow> {
+    Ok(NameRow {
+        sender: row.optional(0)?.map(InstitutionId::new),
+        uetr: row.get(1)?,
+        is_derived: row.get(2)?,
+        is_shared: row.get(3)?,
+        received: row.get(4)?,
     })
 }
 

@@ -2,7 +2,7 @@
 
 use futures_util::future::join;
 use tributary_database::Database;
-use tributary_database::iso20022::{InboxRow, OrderRow};
+use tributary_database::iso20022::{InboxRow, Name, NameRow, OrderRow};
 use tributary_types::{AccountId, AssetId, ChainId, InstitutionId, PaymentId, TimeMs};
 
 const TIME: TimeMs = TimeMs::new(1_000);
@@ -63,6 +63,40 @@ fn an_order_is_bound_once_decided_once_and_worked_on_by_one_gateway() {
         assert!(!db.remove_iso_rows(TIME).await.unwrap());
         assert!(db.remove_iso_rows(TIME.plus_ms(1)).await.unwrap());
         assert_eq!(db.iso_order("a").await.unwrap(), None);
+    });
+}
+
+#[test]
+fn a_txid_with_a_derived_uetr_gets_no_second_order_from_any_release() {
+    crate::on_both(async |db: Database| {
+        let transfer = |uetr: &str, id: &str| {
+            order(uetr, &format!(r#"{{"original":{{"is_return":false,"transaction_id":"{id}"}}}}"#))
+        };
+        let row = |uetr: &str, is_derived| NameRow {
+            sender: None,
+            uetr: uetr.to_owned(),
+            is_derived,
+            is_shared: false,
+            received: TIME,
+        };
+        let (derived, given) = (row("d", true), row("u", false));
+        for new in [&derived, &given] {
+            assert_eq!(db.claim_iso_name(Name::Sent("t1"), new).await.unwrap(), derived);
+        }
+        let error = db.bind_iso_order(&transfer("u", "t1")).await.unwrap_err();
+        assert!(error.to_string().contains("derived UETR"), "{error}");
+        db.bind_iso_order(&transfer("d", "t1")).await.unwrap();
+
+        // Release 0.3 binds without a claim.
+        db.bind_iso_order(&transfer("u", "t2")).await.unwrap();
+        assert_eq!(db.claim_iso_name(Name::Sent("t2"), &derived).await.unwrap(), given);
+        let received = TIME.plus_ms(1);
+        db.bind_iso_order(&OrderRow { received, ..transfer("v", "t2") }).await.unwrap();
+        assert_eq!(db.unnamed_iso_orders(1).await.unwrap(), None);
+        while db.remove_iso_rows(received).await.unwrap() {}
+        assert_eq!(db.iso_names(Name::Sent("t1")).await.unwrap(), []);
+        let shared = NameRow { is_shared: true, received, ..given };
+        assert_eq!(db.iso_names(Name::Sent("t2")).await.unwrap(), [shared]);
     });
 }
 

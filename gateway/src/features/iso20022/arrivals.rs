@@ -5,15 +5,17 @@
 
 use tributary_client::messages::{Message, Reply};
 use tributary_client::{
-    AccountId, Client, InstitutionId, Link, PaymentId, fingerprint, wall_clock,
+    AccountId, Client, InstitutionId, LegRole, Link, LookupError, Payment, PaymentId, PaymentKind,
+    fingerprint, wall_clock,
 };
-use tributary_database::iso20022::InboxRow;
+use tributary_database::iso20022::{InboxRow, Name};
 use tributary_reports::iso20022::{Document, Kind, Order, OrderDetails, Uetr};
 use tributary_reports::payees::is_called;
 use tributary_routing::routing_account;
 
 use super::payment_orders::StoredOrder;
-use super::{AGE_MS_MAX, Notice, NoticedPayment, hash_of, institution_of};
+use super::uetrs::name_row;
+use super::{AGE_MS_MAX, Notice, NoticedPayment, TAKES_MERCHANTS, hash_of, institution_of};
 use crate::api::Api;
 use crate::features::messages::{refusal, reply};
 use crate::problem::Problem;
@@ -26,7 +28,7 @@ const UNREAD_MAX: u32 = 10_000;
 
 pub async fn answer(api: &Api, message: &Message) -> Result<Reply, Problem> {
     if message.body.is_empty() {
-        return Ok(reply(""));
+        return Ok(reply(TAKES_MERCHANTS));
     }
     match take(api, message).await {
         Err(problem) if problem.is(Code::InvalidRequest) => Ok(refusal(problem.0.detail)),
@@ -38,17 +40,17 @@ async fn take(api: &Api, message: &Message) -> Result<(), Problem> {
     let notice: Notice =
         serde_json::from_slice(&message.body).map_err(|_| wrong("it is no notice"))?;
     let (document, sender) = (Document::read_forwarded(&notice.document)?, message.from);
-    let (uetr, account) = match (document.kind, notice.payment) {
+    let (uetr, account, transaction_id) = match (document.kind, notice.payment) {
         (Kind::Transfer | Kind::Return, Some(paid)) => {
             let [order] = &document.orders()?[..] else {
                 return Err(wrong("it has several transactions"));
             };
             check_payment(api, sender, (order, &notice.document), paid).await?;
-            (order.original.uetr, paid.payee)
+            (order.original.uetr, paid.payee, order.original.transaction_id.clone())
         }
         (Kind::Recall | Kind::RecallAnswer | Kind::Status, None) => {
             let uetr = document.case()?.uetr;
-            (uetr, account_of_case(api, sender, document.kind, uetr).await?)
+            (uetr, account_of_case(api, sender, document.kind, uetr).await?, None)
         }
         _ => return Err(wrong("institutions do not send each other this message")),
     };
@@ -64,25 +66,44 @@ async fn take(api: &Api, message: &Message) -> Result<(), Problem> {
         payer,
         document: Some(notice.document),
     };
-    check_room(api, &row, document.kind).await?;
-    Ok(api.database.add_to_iso_inbox(&row).await?)
-}
-
-async fn check_room(api: &Api, row: &InboxRow, kind: Kind) -> Result<(), Problem> {
-    let mut earlier = api.database.iso_messages(&row.uetr, &row.kind).await?;
+    let earlier = api.database.iso_messages(&row.uetr, &row.kind).await?;
+    // A repeated notice must undo no erasure. So the inbox's row is written last.
     if earlier.iter().any(|it| it.id == row.id) {
         return Ok(());
     }
+    check_room(api, &row, document.kind, earlier).await?;
+    let named = name_row(Some(sender), uetr);
+    if let (Kind::Transfer, Some(id)) = (document.kind, &transaction_id) {
+        api.database.claim_iso_name(Name::Arrived(id), &named).await?;
+    } else if document.kind == Kind::Recall {
+        let ids = document.references()?.pop().map(|it| it.recall_ids).unwrap_or_default();
+        for id in &ids {
+            api.database.claim_iso_name(Name::Recall(id), &named).await?;
+        }
+    }
+    if let Some(NoticedPayment { id, payer, payee }) = notice.payment {
+        api.database.add_remittance(id, payer, payee, &document.remittance()).await?;
+    }
+    Ok(api.database.add_to_iso_inbox(&row).await?)
+}
+
+/// `earlier` has the messages of this kind and UETR.
+async fn check_room(
+    api: &Api,
+    row: &InboxRow,
+    kind: Kind,
+    mut earlier: Vec<InboxRow>,
+) -> Result<(), Problem> {
     earlier.retain(|it| it.sender == row.sender);
     if earlier.len() >= MESSAGES_MAX {
         return Err(wrong("there are too many messages of this kind about the transfer"));
     }
     // A return finds its transfer by the UETR. So only a transfer that a restore has lost gets a successor.
-    if let Some((id, payer)) = earlier.last().and_then(|it| it.payment.zip(it.payer))
+    if let Some(&InboxRow { payment: Some(id), payer: Some(payer), account, .. }) = earlier.last()
         && kind == Kind::Transfer
         && api
             .client
-            .payment_at(payer, id)
+            .payment_at(routing_account(payer, account), id)
             .await?
             .is_some_and(|it| it.1.receipt.code.is_committed())
     {
@@ -124,7 +145,9 @@ async fn check_payment(
     }
     let fits = match &order.details {
         OrderDetails::Transfer(parties) => {
-            payer.is_user()
+            let is_plain = matches!(payment.kind, PaymentKind::Payout | PaymentKind::Transfer)
+                && !matches!(at.receipt.link(), Some(Link::RefundOf(_) | Link::ReversalIn(_)));
+            (payer.is_user() || payer.is_merchant() && is_plain)
                 && is_called(payee, client.institution(), &parties.creditor_account)
                 && institution_of(api, client, &parties.debtor_agent)
                     .await?
@@ -132,12 +155,30 @@ async fn check_payment(
         }
         OrderDetails::Return(_) => {
             let transfer = sent_transfer(api, client, sender, order.original.uetr).await?;
-            at.receipt.link() == Some(Link::RefundOf(transfer.0)) && payee == transfer.1
+            let returned = match at.receipt.link() {
+                Some(Link::RefundOf(original)) => Some(original),
+                Some(Link::ReversalIn(_)) => reversed_by(client, payment).await?,
+                _ => None,
+            };
+            returned == Some(transfer.0) && payee == transfer.1
         }
     };
     fits.then_some(()).ok_or_else(|| {
         wrong("the message names other parties or another transfer than its payment")
     })
+}
+
+/// The payment that this leg of a reversal gives back.
+async fn reversed_by(client: &Client, leg: Payment) -> Result<Option<PaymentId>, Problem> {
+    let booked = match Box::pin(client.find_transaction(leg.id, Some(leg.debit))).await {
+        Ok((_, booked)) => booked,
+        Err(LookupError::Ask(error)) => return Err(error.into()),
+        Err(error) => return Err(Code::NotSeen.because(error)),
+    };
+    Ok(booked.legs.iter().find_map(|it| match it.role {
+        LegRole::Requested { reverses, .. } if it.payment == leg => reverses,
+        _ => None,
+    }))
 }
 
 async fn account_of_case(

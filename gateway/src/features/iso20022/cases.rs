@@ -7,7 +7,7 @@ use tributary_client::{Client, InstitutionId, wall_clock};
 use tributary_reports::iso20022::{Check, Document, RecallStatus, Rejection, Status};
 
 use super::payment_orders::StoredOrder;
-use super::{Notice, arrival, institution_of, notify};
+use super::{Notice, arrival, institution_of, notify, uetrs};
 use crate::access::caller::Caller;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
@@ -15,9 +15,17 @@ use crate::problem::catalogue::Code;
 const CHECKS_AT_ONCE_MAX: usize = 16;
 
 /// Answers a camt.056 with a camt.029. An order that has not gone to the ledger yet is cancelled.
-pub async fn recall(caller: &Caller, document: &Document) -> Result<String, Problem> {
+pub async fn recall(caller: &Caller, posted: &Document) -> Result<String, Problem> {
+    let (document, resolved) = uetrs::resolve(caller, posted).await?;
+    if resolved.iter().any(|it| it.is_ambiguous) {
+        return Err(
+            Code::UnknownPayment.because("several transfers have this TxId: give OrgnlUETR")
+        );
+    }
+    let document: &Document = &document;
     let (api, client, uetr) = (&caller.api, caller.client(), document.case()?.uetr);
-    let answer = |status| Ok(document.recall_answer(status, wall_clock())?);
+    let answered = if resolved.iter().all(|it| it.given.is_some()) { posted } else { document };
+    let answer = |status| Ok(answered.recall_answer(status, wall_clock())?);
     let Some(row) = api.database.iso_order(&uetr.to_string()).await? else {
         return answer(RecallStatus::NoSuchTransfer);
     };
@@ -47,9 +55,10 @@ pub async fn recall(caller: &Caller, document: &Document) -> Result<String, Prob
 
 /// Passes a creditor's camt.029 or pacs.002 on to the bank that has sent the transfer.
 pub async fn answer_debtor(caller: &Caller, document: &Document) -> Result<(), Problem> {
+    let (document, _) = uetrs::resolve(caller, document).await?;
     let (client, case) = (caller.client(), document.case()?);
     let arrived = arrival(&caller.api, &client, case.uetr, case.addressee.as_ref()).await?;
-    pass_on(&client, arrived.sender, document).await
+    pass_on(&client, arrived.sender, &document).await
 }
 
 /// Answers an acmt.023 with an acmt.024.

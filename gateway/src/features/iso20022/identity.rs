@@ -11,7 +11,8 @@ use tributary_reports::iso20022::{Order, OrderDetails, Rejection};
 use tributary_routing::routing_account;
 
 use super::hash_of;
-use super::payment_orders::{Plan, StoredOrder, key_of};
+use super::payment_orders::{StoredOrder, key_of};
+use super::requests::Plan;
 use crate::api::Api;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;

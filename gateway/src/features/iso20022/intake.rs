@@ -9,10 +9,13 @@ use tributary_reports::iso20022::{
     Conditions, Document, Order, OrderDetails, Original, Rejection, Status, TransferParties,
 };
 use tributary_reports::times::{DAY_MS, iso};
+use tributary_routing::routing_account;
 use tributary_types::millis;
 
 use super::identity::{Candidates, duplicate, essence_of};
-use super::payment_orders::{Content, Plan, StoredOrder, no_transfer};
+use super::payment_orders::{Content, StoredOrder};
+use super::requests::{Plan, no_transfer};
+use super::uetrs::{self, Resolved};
 use super::{AGE_MS_MAX, arrival, hash_of, institution_of};
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
@@ -20,6 +23,11 @@ use crate::accounts::Account;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::settings::Iso20022Settings;
+
+/// A message is checked again if another order has claimed one of its `TxId`s meanwhile.
+const ROUNDS_MAX: usize = 3;
+/// The first version of the rules that has reversals.
+const REVERSAL_RULES: u64 = 9;
 
 /// A rejection is bound like any order, so that no repetition pays what was rejected.
 type Planned<T> = Result<Result<T, Rejection>, Problem>;
@@ -31,6 +39,13 @@ struct Parties {
     returned: Option<Payment>,
 }
 
+struct Checked {
+    order: Order,
+    resolved: Resolved,
+    /// What [`check`] has returned. `None` if its `TxId` is ambiguous.
+    to_bind: Option<(StoredOrder, Candidates)>,
+}
+
 /// No order is bound unless all are checked. If the database fails after that, the bound ones are paid later.
 pub async fn take(
     caller: &Caller,
@@ -38,34 +53,84 @@ pub async fn take(
     document: &Document,
 ) -> Result<Vec<(Original, Status)>, Problem> {
     let (api, client, deadline) = (&caller.api, caller.client(), caller.deadline());
+    let checked = check_and_claim(caller, settings, document).await?;
+    let (mut bound, mut seen) = (Vec::with_capacity(checked.len()), BTreeSet::new());
+    for Checked { order, resolved, to_bind } in checked {
+        let stored = match to_bind {
+            Some((new, ids)) => ids.bind(api, &order, &new).await?,
+            None => None,
+        };
+        // Two transactions of one message are not retries of each other.
+        let stored = stored.filter(|it| seen.insert(it.row.id.clone()));
+        if stored.is_some() {
+            resolved.keep_alias(api).await?;
+        }
+        bound.push((order, resolved, stored));
+    }
+    let mut statuses = Vec::with_capacity(bound.len());
+    for (order, resolved, stored) in bound {
+        let status = match stored {
+            Some(mut stored) => stored.advance_for_caller(api, &client, deadline).await,
+            None => Status::Rejected(unbound(&order, &resolved)),
+        };
+        let uetr = resolved.given.unwrap_or(resolved.uetr);
+        statuses.push((Original { uetr, ..order.original }, status));
+    }
+    Ok(statuses)
+}
+
+fn unbound(order: &Order, resolved: &Resolved) -> Rejection {
+    let reason = if resolved.is_ambiguous {
+        "several transfers have this TxId, and may be paid: give the UETR"
+    } else if !order.original.is_return && resolved.given != Some(resolved.uetr) {
+        "another transaction has this TxId, and may be paid: give a separate transfer a new TxId and UETR"
+    } else {
+        return duplicate(order);
+    };
+    Rejection::new("AM05", reason)
+}
+
+async fn check_and_claim(
+    caller: &Caller,
+    settings: &Iso20022Settings,
+    document: &Document,
+) -> Result<Vec<Checked>, Problem> {
+    for _ in 0..ROUNDS_MAX {
+        let (checked, mut has_all) = (check_all(caller, settings, document).await?, true);
+        for Checked { resolved, to_bind, .. } in &checked {
+            if to_bind.as_ref().is_some_and(|it| it.1.is_new()) {
+                has_all &= resolved.claim(&caller.api).await?;
+            }
+        }
+        if has_all {
+            return Ok(checked);
+        }
+    }
+    Err(Code::Unavailable.because("other messages are using the same TxIds"))
+}
+
+async fn check_all(
+    caller: &Caller,
+    settings: &Iso20022Settings,
+    document: &Document,
+) -> Result<Vec<Checked>, Problem> {
+    let (document, resolved) = uetrs::resolve(caller, document).await?;
     let orders = document.orders()?;
     let (conditions, fault) = match document.conditions(&orders) {
         Ok(conditions) => (conditions, None),
         Err(fault) => (vec![Conditions::default(); orders.len()], Some(fault)),
     };
     let mut checked = Vec::with_capacity(orders.len());
-    for (order, conditions) in orders.iter().zip(&conditions) {
-        let (new, ids) = check(caller, settings, order, conditions).await?;
+    for ((order, resolved), conditions) in orders.into_iter().zip(resolved).zip(conditions) {
+        let (new, ids) = check(caller, settings, &order, &conditions).await?;
         // A copy or a faulty message binds nothing, so the right one can follow. A retry still gets its answer.
         if let Some(fault) = fault.as_ref().filter(|_| ids.is_new()) {
             return Err(fault.clone().into());
         }
-        checked.push((new, ids));
+        let to_bind = (!resolved.is_ambiguous).then_some((new, ids));
+        checked.push(Checked { order, resolved, to_bind });
     }
-    let (mut bound, mut seen) = (Vec::with_capacity(orders.len()), BTreeSet::new());
-    for (order, (new, ids)) in orders.iter().zip(checked) {
-        // Two transactions of one message are not retries of each other.
-        bound.push(ids.bind(api, order, &new).await?.filter(|it| seen.insert(it.row.id.clone())));
-    }
-    let mut statuses = Vec::with_capacity(orders.len());
-    for (order, stored) in orders.into_iter().zip(bound) {
-        let status = match stored {
-            Some(mut stored) => stored.advance_for_caller(api, &client, deadline).await,
-            None => Status::Rejected(duplicate(&order)),
-        };
-        statuses.push((order.original, status));
-    }
-    Ok(statuses)
+    Ok(checked)
 }
 
 /// Returns the order as it is stored if it is new, and the ids that it can have.
@@ -107,7 +172,7 @@ async fn check(
     let row = OrderRow {
         id,
         received: now,
-        content: serde_json::to_string(&content).expect("no map has other keys than text"),
+        content: content.to_json(),
         account,
         // Without an account, no erasure would find it.
         document: account.map(|_| order.forwarded.clone()),
@@ -188,13 +253,24 @@ async fn parties_of_transfer(caller: &Caller, parties: &TransferParties) -> Plan
         );
     };
     let found = match parties.debtor_account.parse() {
-        Ok(name @ Account::Name(_)) => caller.customer(name).await,
+        Ok(name @ Account::Name(_)) => match caller.customer(name).await {
+            Err(problem) if problem.is(Code::UnknownAccount) => {
+                if caller.require(Scope::Refund).is_err() {
+                    return rejected(
+                        "AC02",
+                        "no customer has the debtor's account, and a merchant's needs the scope refund",
+                    );
+                }
+                caller.merchant(name).await
+            }
+            customer => customer,
+        },
         _ => Err(Code::UnknownAccount.because("it is no name")),
     };
     match found {
         Ok(account) => Ok(Ok(Parties { account, peer, returned: None })),
         Err(problem) if problem.is(Code::UnknownAccount) => {
-            rejected("AC02", "no customer has the debtor's account")
+            rejected("AC02", "no customer or merchant has the debtor's account")
         }
         Err(problem) => Err(problem),
     }
@@ -207,8 +283,16 @@ async fn parties_of_return(caller: &Caller, arrived: &InboxRow) -> Result<Partie
     }
     let damaged = || Error::Damaged(format!("the message {} has no payment", arrived.id));
     let (id, payer) = arrived.payment.zip(arrived.payer).ok_or_else(damaged)?;
+    if payer.is_merchant() {
+        let chain = client.chain_of(account);
+        let rules = client.admin().rules_where(|it| it == chain).await?;
+        if rules.iter().any(|it| it.value.version < REVERSAL_RULES) {
+            let rule = format!("a return to a merchant needs protocol version {REVERSAL_RULES}");
+            return Err(Code::WrongState.because(rule));
+        }
+    }
     // Only the payment of the return needs the proof.
-    let found = client.payment_at(payer, id).await?.filter(|(it, at)| {
+    let found = client.payment_at(routing_account(payer, account), id).await?.filter(|(it, at)| {
         (it.debit, it.credit) == (payer, account) && at.receipt.code.is_committed()
     });
     let returned = Some(found.ok_or_else(|| no_transfer(id))?.0);

@@ -10,22 +10,25 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 use tributary_client::messages::{ApprovalQuestion, NotApproved, PayeeCheck, PayeeQuestion};
 use tributary_client::{
-    AccountId, Amount, AssetId, Client, DocumentFingerprint, InstitutionId, Key, LookupError,
-    PayError, PaymentDraft, PaymentId, Refundable, Request, TimeMs, Verdict, wall_clock,
+    AccountId, Client, Key, PayError, PaymentDraft, PaymentId, Request, TimeMs, Verdict, wall_clock,
 };
 use tributary_database::Error;
 use tributary_database::iso20022::OrderRow;
 use tributary_reports::iso20022::{
-    Document, OrderDetails, Original, Rejection, Status, TransferParties,
+    Document, OrderDetails, Original, Rejection, Status, TransferParties, Uetr,
 };
 use tributary_reports::payees::is_called;
 use tributary_routing::routing_account;
 
+use super::requests::Plan;
 use super::{KEPT_MS, Notice, NoticedPayment, notify, probe};
 use crate::accounts::currency;
 use crate::api::Api;
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
+
+/// Wraps the content of a merchant's transfer, so that release 0.3 cannot read it. It would pay a refund.
+const MERCHANT_START: &str = r#"{"merchant":"#;
 
 #[derive(Clone)]
 pub struct StoredOrder {
@@ -47,22 +50,19 @@ pub struct Content {
     pub plan: Option<Plan>,
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub struct Plan {
-    pub account: AccountId,
-    /// The payee's institution.
-    pub peer: InstitutionId,
-    pub amount: Amount,
-    pub asset: AssetId,
-    /// Of the document that the peer gets.
-    pub fingerprint: DocumentFingerprint,
-    /// For a return: the transfer that it gives back.
-    pub returned: Option<PaymentId>,
+impl Content {
+    pub fn to_json(&self) -> String {
+        let json = serde_json::to_string(self).expect("no map has other keys than text");
+        let is_wrapped =
+            self.plan.is_some_and(|it| it.account.is_merchant() && it.returned.is_none());
+        if is_wrapped { format!("{MERCHANT_START}{json}}}") } else { json }
+    }
 }
 
 impl StoredOrder {
     pub fn of(row: OrderRow) -> Result<Self, Error> {
-        let content = serde_json::from_str(&row.content);
+        let wrapped = row.content.strip_prefix(MERCHANT_START).and_then(|it| it.strip_suffix('}'));
+        let content = serde_json::from_str(wrapped.unwrap_or(&row.content));
         let content =
             content.map_err(|error| Error::Damaged(format!("the order {}: {error}", row.id)))?;
         Ok(Self { row, content })
@@ -151,14 +151,23 @@ impl StoredOrder {
     /// What the ledger keeps under the order's key.
     pub async fn in_ledger(&self, client: &Client) -> Result<Option<Status>, Problem> {
         let Some(plan) = self.content.plan else { return Ok(None) };
-        let payee = self.row.payee.unwrap_or(plan.account);
+        self.kept_for(client, plan, self.row.payee.unwrap_or(plan.account)).await
+    }
+
+    async fn kept_for(
+        &self,
+        client: &Client,
+        plan: Plan,
+        payee: AccountId,
+    ) -> Result<Option<Status>, Problem> {
         let Some(kept) = client.kept_key(self.key(), plan.account, payee).await? else {
             return Ok(None);
         };
         // A database that was restored has forgotten the first order with this id.
         if self.row.payee.is_none() {
             let unread = || Code::Unavailable.because("its first payment cannot be read");
-            let (first, _) = client.payment_at(plan.account, kept.id).await?.ok_or_else(unread)?;
+            let found = client.payment_at(routing_account(plan.account, payee), kept.id).await?;
+            let (first, _) = found.ok_or_else(unread)?;
             let is_creditor =
                 |it: Box<TransferParties>| is_called(first.credit, plan.peer, &it.creditor_account);
             if (first.amount, first.asset) != (plan.amount, plan.asset)
@@ -203,7 +212,18 @@ impl StoredOrder {
         }
         if let (Some(plan), None, None) = (self.content.plan, self.row.payee, &self.row.rejection) {
             let decision = self.find_payee(client, plan).await?;
+            let earlier = match &decision {
+                Ok(payee) => self.forgotten(client, plan, *payee).await?,
+                Err(_) => None,
+            };
+            let decision = match &earlier {
+                Some(Status::Rejected(rejection)) => Err(rejection.clone()),
+                _ => decision,
+            };
             self.decide(api, decision).await?;
+            if let Some(status @ (Status::Paid(_) | Status::Pending(_))) = earlier {
+                return Ok(status);
+            }
         }
         let (Some(plan), Some(payee), None) =
             (self.content.plan, self.row.payee, &self.row.rejection)
@@ -216,8 +236,8 @@ impl StoredOrder {
             return self.give_up(client, plan, payee).await;
         }
         let id = PaymentId::new(wall_clock().min(self.content.deadline), rand::random());
-        let request = self.request(client, plan, payee).await?.with_id(id);
-        match client.send(request).await {
+        let request = plan.request(client, payee).await?.with_id(id).with_key(self.key());
+        match client.send(request.with_reference(self.content.original.uetr.reference())).await {
             Ok(done) => Ok(Status::Paid(done.id)),
             // Only a refusal that the key keeps holds for other ids too.
             Err(PayError::Refused { reason, .. }) => {
@@ -251,7 +271,12 @@ impl StoredOrder {
             return rejected("NARR", "its message was erased");
         };
         // The money must not move unless its message can follow.
-        probe(client, plan.peer).await?;
+        if !probe(client, plan.peer).await? && plan.account.is_merchant() {
+            return rejected(
+                "AG03",
+                "the creditor's bank must upgrade its gateway for a merchant's transfer",
+            );
+        }
         let question =
             PayeeQuestion { account: parties.creditor_account, name: parties.creditor_name };
         let (payee, needs_approval) = match client
@@ -298,20 +323,24 @@ impl StoredOrder {
         }
     }
 
-    async fn request(
+    /// What a restored database has lost and [`Self::in_ledger`] misses: a payout, or this transfer under a derived UETR.
+    async fn forgotten(
         &self,
         client: &Client,
         plan: Plan,
         payee: AccountId,
-    ) -> Result<Request, Problem> {
-        let request = match plan.returned {
-            None => PaymentDraft::between(plan.account, payee, plan.amount, plan.asset).into(),
-            Some(id) => {
-                to_give_back(client, id, (payee, plan.account)).await?.refund(plan.amount, None)
-            }
-        };
-        let request = request.with_reference(self.content.original.uetr.reference());
-        Ok(request.with_key(self.key()).with_document(plan.fingerprint))
+    ) -> Result<Option<Status>, Problem> {
+        let Original { uetr, transaction_id, .. } = &self.content.original;
+        let derived = transaction_id.as_deref().map(|id| Uetr::derived(client.institution(), id));
+        if let Some(key) = derived.filter(|it| it != uetr).map(|it| key_of(&it.to_string()))
+            && client
+                .kept_key(key, plan.account, payee)
+                .await?
+                .is_some_and(|it| !it.code.is_refused())
+        {
+            return Ok(Some(Status::Rejected(Rejection::duplicate())));
+        }
+        if plan.is_payout(payee) { self.kept_for(client, plan, payee).await } else { Ok(None) }
     }
 
     /// Once the last possible id has expired, the key can no longer be taken.
@@ -357,26 +386,4 @@ impl StoredOrder {
 /// The idempotency key under which the order with this id pays.
 pub fn key_of(id: &str) -> Key {
     Key::reserved(&format!("iso20022 {id}")).kept_for(Duration::from_millis(KEPT_MS))
-}
-
-/// The committed payment or transfer with this id between these two accounts.
-async fn to_give_back(
-    client: &Client,
-    id: PaymentId,
-    (payer, payee): (AccountId, AccountId),
-) -> Result<Refundable, Problem> {
-    let found = if payee.is_user() {
-        client.returnable(id, Some(payer), payee).await
-    } else {
-        client.refundable(id, Some(payer)).await
-    };
-    match found {
-        Ok(it) if (it.payment.debit, it.payment.credit) == (payer, payee) => Ok(it),
-        Err(LookupError::Ask(error)) => Err(error.into()),
-        _ => Err(no_transfer(id)),
-    }
-}
-
-pub fn no_transfer(id: PaymentId) -> Problem {
-    Code::UnknownPayment.because(format!("the ledger does not have the transfer {id}"))
 }

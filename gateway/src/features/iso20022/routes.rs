@@ -17,7 +17,7 @@ use utoipa_axum::routes;
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::api::Api;
-use crate::features::iso20022::{cases, intake};
+use crate::features::iso20022::{cases, intake, uetrs};
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::server::input::{Nothing, Query, RawBody, Segment};
@@ -73,6 +73,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
 ///
 /// A pacs.008 or pacs.004 gets a pacs.002, a camt.056 a camt.029, and an acmt.023 an acmt.024. Scope `messages`.
 /// A pacs.008, a camt.056 and an acmt.023 also need `pay`. A pacs.004 needs `refund`, and `pay` if a customer pays.
+/// A pacs.008 whose debtor is a merchant also needs `refund`.
 #[utoipa::path(post, path = "/v1/iso20022", tag = "iso20022", request_body(content = String, content_type = "application/xml"), responses(
     (status = 200, body = String, content_type = "application/xml", description = "It does not mean paid: read each `TxSts`."),
     (status = 204, description = "The other institution has the camt.029 or pacs.002."),
@@ -172,6 +173,7 @@ async fn get_iso20022_transfer(
     _: Query<Nothing>,
 ) -> Result<Response, Problem> {
     settings(&caller).and_then(|_| caller.require(Scope::Read))?;
+    let uetr = uetrs::of_given(&caller.api, uetr, None).await?;
     let document =
         caller.api.database.iso_order(&uetr.to_string()).await?.and_then(|it| it.document);
     document.map(xml).ok_or_else(|| Code::NotFound.because("no pacs.008 with this UETR is kept"))

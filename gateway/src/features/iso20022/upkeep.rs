@@ -10,7 +10,7 @@ use tributary_database::iso20022::{InboxRow, OrderRow};
 use tributary_reports::iso20022::{Kind, Status, status_report};
 
 use super::payment_orders::StoredOrder;
-use super::{AGE_MS_MAX, KEPT_MS, hash_of};
+use super::{AGE_MS_MAX, KEPT_MS, hash_of, uetrs};
 use crate::api::Api;
 use crate::limits::WAIT_DEFAULT;
 use crate::problem::Problem;
@@ -25,9 +25,16 @@ const COUNTED_MAX: u32 = 100_000;
 
 pub async fn run(api: Arc<Api>) {
     if api.iso20022.is_some() {
-        tokio::join!(work(&api), count_and_remove(&api));
+        tokio::join!(work(&api), count_and_remove(&api), name_orders(&api));
     } else {
         report_backlog([0, 0]);
+    }
+}
+
+async fn name_orders(api: &Api) {
+    while let Err(error) = uetrs::name_earlier_orders(api).await {
+        tracing::debug!("the TxIds of earlier orders are not read: {error}");
+        sleep(api.timers.poll_interval(COUNT_INTERVAL)).await;
     }
 }
 

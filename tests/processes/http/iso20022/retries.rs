@@ -10,7 +10,7 @@ use tributary_database::Database;
 use tributary_reports::times::{DAY_MS, iso};
 
 use super::messages::{Transfer, give_back, transfers};
-use super::{ALPHA, BRAVO, Bank, WAIT, all, to_bob};
+use super::{ALPHA, BRAVO, Bank, WAIT, all, to_bob, uetrs};
 use crate::cluster::{Cluster, scratch, wait_until};
 use crate::versions::release::{Programs, THIRD};
 
@@ -50,6 +50,8 @@ pub fn no_version_pays_twice(cluster: &Cluster) {
     wait_until("no order stays open for its lost message", WAIT, || {
         runtime.block_on(database.open_iso_rows(1)).unwrap()[0] == 0
     });
+    drop((alpha, bravo));
+    uetrs::neither_an_old_gateway_nor_a_restore_pays_again(cluster, &released);
 }
 
 fn conditions_stop_only_new_orders(old: &Bank, new: &Bank) {
