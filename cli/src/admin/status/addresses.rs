@@ -116,24 +116,29 @@ pub fn amend_if_moved(
     view: &ClusterView,
     findings: &mut Vec<Finding>,
 ) -> Result<()> {
-    let (listed, mut error) = (processes(&Topology::read(&layout.topology())?), None);
+    let (listed, mut moved) = (processes(&Topology::read(&layout.topology())?), None);
     for own in machine::processes(layout).into_iter().map(|it| it.name) {
-        let ip = listed.iter().find(|it| it.name == own).and_then(|it| it.http.ip());
-        let missing = ip.filter(|ip| !is_here(*ip));
-        let Some(ip) = missing.filter(|_| !view.process(&own).is_some_and(answers)) else {
+        let silent = view.process(&own).filter(|it| !answers(it));
+        let Some(ip) = silent.map(|it| it.http.ip()).filter(|ip| !is_here(*ip)) else { continue };
+        let machine = machine_of_name(&own).to_owned();
+        // A name may rightly lead elsewhere, as behind NAT, and its process starts all the same.
+        if listed.iter().any(|it| it.name == own && it.http.ip().is_none()) {
+            let text = format!(
+                "the host name of {machine} leads to {ip}, which this machine does not have. If it has \
+                 moved, correct the name's record, or run `tributary machines set-address {machine} NEW_ADDRESS`."
+            );
+            moved.get_or_insert(Finding::warning("own address", text));
             continue;
-        };
+        }
         for it in findings.iter_mut() {
             if it.on.as_ref() == Some(&own) && it.cure == Some(Cure::Restart) {
                 (it.cure, it.command) = (None, None);
             }
         }
-        let machine = machine_of_name(&own).to_owned();
-        error = Some(OwnAddressError::NotHere { own, machine, ip });
+        let error = OwnAddressError::NotHere { own, machine, ip };
+        moved = Some(Finding::error("own address", format!("{error}.")));
     }
-    if let Some(error) = error {
-        findings.insert(0, Finding::error("own address", format!("{error}.")));
-    }
+    findings.splice(..0, moved);
     Ok(())
 }
 
