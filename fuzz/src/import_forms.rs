@@ -72,7 +72,7 @@ fn texts(words: &str) -> String {
     words.split(' ').map(|word| format!("<c t='inlineStr'><is><t>{word}</t></is></c>")).collect()
 }
 
-fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
+pub(crate) fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, bytes) in files {
         let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);

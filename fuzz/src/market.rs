@@ -40,7 +40,7 @@ static PRICES: LazyLock<PriceList> =
 /// An error names a line of the file. From accepted rates, no round trip makes money.
 pub(crate) fn rates_file(bytes: &[u8]) {
     let newest = match DayRates::select(bytes, None) {
-        Err(RatesFileError::Line { line, .. }) => {
+        Err(RatesFileError::Line { line, .. }) if !bytes.starts_with(b"PK") => {
             return assert!(
                 (1..=bytes.split(|it| matches!(it, b'\r' | b'\n')).count()).contains(&line)
             );
@@ -60,6 +60,8 @@ pub(crate) fn rates_file(bytes: &[u8]) {
 pub(crate) fn rates_files() -> Vec<Vec<u8>> {
     vec![
         RATES.into(),
+        crate::import_forms::zip(&[("rates.csv", RATES.as_bytes())]),
+        "<g:Envelope><Cube><Cube time='2026-03-03'>\n<Cube currency='GBP' rate='0.8'/></Cube></Cube></g:Envelope>".into(),
         "Rates\ndate;GBP\n3.3.2026;\"0,8\"\n".into(),
         "\u{feff}Date, GBP, JPY, \r\n3 March 2026, 0.8, 160, \r\n".into(),
     ]

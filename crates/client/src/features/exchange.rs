@@ -23,6 +23,7 @@ mod protocol;
 mod quoting;
 mod rate;
 mod rates_file;
+mod rates_xml;
 
 pub use tributary_chain::quote::{
     DEALER_KEY_ACCOUNTS_MAX, QUOTE_MS_MAX, Quote, QuoteSide, SignedQuote,

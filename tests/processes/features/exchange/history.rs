@@ -140,6 +140,14 @@ fn every_day_gives_the_amounts_of_exact_fractions() {
 
     let Some(daily) = shared("consortium/rates/eurofxref.csv") else { return };
     assert_eq!(DayRates::select(&std::fs::read(daily).unwrap(), None).as_ref(), Ok(&read[0]));
+
+    let all = |name: &str| -> Option<Vec<DayRates>> {
+        let file = std::fs::read(shared(name)?).unwrap();
+        Some(DayRates::all(&file).unwrap().map(Result::unwrap).collect())
+    };
+    assert!(all("consortium/rates/eurofxref-hist.zip").is_some_and(|it| it == read));
+    let Some(xml) = all("published/rates/90d.xml") else { return };
+    assert!(xml.len() > 50 && xml.iter().all(|day| read.contains(day)));
 }
 
 #[test]

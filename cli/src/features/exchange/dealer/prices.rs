@@ -16,7 +16,7 @@ use crate::times::{iso, parse_period, period_text};
 
 #[derive(Debug, Clone, Args)]
 pub struct PriceOptions {
-    /// The ECB's eurofxref.csv or eurofxref-hist.csv, or a file of that form. It is read again when it changes.
+    /// The ECB's reference rates in CSV, XML or ZIP, or a file of that form. It is read again when it changes.
     #[arg(long, value_name = "FILE")]
     rates: PathBuf,
     /// What the dealer keeps of each exchange, such as 0.4%.

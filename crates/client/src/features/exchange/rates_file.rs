@@ -1,20 +1,23 @@
-//! Reads reference rates in the two forms in which the ECB publishes them: `eurofxref.csv` and `eurofxref-hist.csv`.
+//! Reads reference rates as the ECB publishes them: as CSV or XML, also in a ZIP archive.
 //!
-//! The header is `Date` and the currencies. Each further line is a day, and the units of each currency for one euro.
+//! The header of CSV is `Date` and the currencies. Each further line is a day, and the units of each currency for one euro.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Cursor};
 use std::time::UNIX_EPOCH;
 
 use thiserror::Error;
-use tributary_csv::{ByteRecord, Header, LineError, Rows, Text, trimmed};
+use tributary_csv::{ByteRecord, Header, LineError, Rows, Text, archive, trimmed};
 use tributary_types::millis;
 
 use super::dealer::ReferenceRates;
 use super::rate::Rate;
+use super::rates_xml::{self, XmlDay};
 use crate::features::messages::shown;
 use crate::{AssetCode, TimeMs};
 
-/// Most bytes of a file of rates.
+/// Most bytes of a file of rates, packed or unpacked.
 pub const RATES_FILE_BYTES_MAX: usize = 16 << 20;
 const CURRENCIES_MAX: usize = 256;
 const BASE: &str = "EUR";
@@ -61,8 +64,8 @@ pub enum RatesFileError {
     /// The limit is [`RATES_FILE_BYTES_MAX`].
     #[error("it has more than {RATES_FILE_BYTES_MAX} bytes")]
     TooLarge,
-    /// The ECB offers its files in that form.
-    #[error("it is a ZIP archive: unpack it first")]
+    /// It cannot be unpacked.
+    #[error("it is a ZIP archive that is damaged, or does not hold exactly one file")]
     Archive,
     /// The first mistake.
     #[error("line {line}: {reason}")]
@@ -150,9 +153,11 @@ impl SelectedRates {
 }
 
 /// Yields each day, and whether its last number may be truncated.
+#[derive(Default)]
 struct Days<'a> {
-    /// `None` after an error that hides the remaining rows.
-    rows: Option<Rows<&'a [u8]>>,
+    xml: std::vec::IntoIter<XmlDay>,
+    /// `None` for XML, and after an error that hides the remaining rows.
+    rows: Option<Rows<Cursor<Cow<'a, [u8]>>>>,
     codes: Vec<AssetCode>,
     /// The ECB ends every line with a comma.
     has_last_delimiter: bool,
@@ -163,10 +168,10 @@ impl<'a> Days<'a> {
     fn new(file: &'a [u8]) -> Result<Self, RatesFileError> {
         if file.len() > RATES_FILE_BYTES_MAX {
             return Err(RatesFileError::TooLarge);
-        } else if file.starts_with(b"PK\x03\x04") {
-            return Err(RatesFileError::Archive);
         }
-        let text = Text::new(file, None).map_err(|error| at(1, error.to_string()))?;
+        let file =
+            if archive::is_zip(file) { Cow::Owned(unpack(file)?) } else { Cow::Borrowed(file) };
+        let text = Text::new(Cursor::new(file), None).map_err(|error| at(1, error.to_string()))?;
         if text.head().trim_ascii().is_empty() {
             return Err(RatesFileError::Empty);
         }
@@ -175,8 +180,17 @@ impl<'a> Days<'a> {
             titles.len() > 1 && titles[0].eq_ignore_ascii_case("date")
         });
         let Some(Header { start, cells, above }) = header else {
+            if text.head().trim_ascii_start().starts_with(b"<") {
+                let days =
+                    rates_xml::days(text.into_reader()).map_err(|it| at(it.line, it.reason))?;
+                return Ok(Self { xml: days.into_iter(), ..Self::default() });
+            }
             let usual = || "it must have `Date` and then the currencies".to_owned();
-            return Err(at(1, text.other_format().unwrap_or_else(usual)));
+            return Err(at(
+                1,
+                text.other_format()
+                    .map_or_else(usual, |it| it.replace("CSV is", "CSV and XML are")),
+            ));
         };
         for (line, cells) in above {
             if let Ok([date, _, ..]) = filled(cells.as_byte_record()).as_deref()
@@ -189,7 +203,7 @@ impl<'a> Days<'a> {
         let (codes, mut rows) = (codes.map_err(|it| at(start.line, it))?, text.rows(start));
         rows.read(&mut ByteRecord::new()).map_err(|it| at(it.line, it.reason))?;
         let has_last_delimiter = cells.len() > codes.len() + 1;
-        Ok(Self { rows: Some(rows), codes, has_last_delimiter, seen: BTreeSet::new() })
+        Ok(Self { rows: Some(rows), codes, has_last_delimiter, ..Self::default() })
     }
 
     /// Returns `None` for a blank row.
@@ -208,8 +222,18 @@ impl<'a> Days<'a> {
             );
         }
         let read = DayRates::of_line(date, rates, &self.codes)?;
+        Ok(Some((self.once(read)?, may_be_truncated)))
+    }
+
+    fn xml_day(&mut self, day: &XmlDay) -> Result<DayRates, String> {
+        let (codes, rates): (Vec<_>, Vec<_>) =
+            day.rates.iter().map(|it| (it.0.as_str(), it.1.as_str())).unzip();
+        self.once(DayRates::of_line(&day.date, &rates, &currencies(&codes)?)?)
+    }
+
+    fn once(&mut self, read: DayRates) -> Result<DayRates, String> {
         match self.seen.insert(read.day) {
-            true => Ok(Some((read, may_be_truncated))),
+            true => Ok(read),
             false => Err("an earlier line has the same day".to_owned()),
         }
     }
@@ -219,6 +243,9 @@ impl Iterator for Days<'_> {
     type Item = Result<(DayRates, bool), RatesFileError>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        if let Some(day) = self.xml.next() {
+            return Some(self.xml_day(&day).map(|it| (it, false)).map_err(|it| at(day.line, it)));
+        }
         let mut row = ByteRecord::new();
         loop {
             let rows = self.rows.as_mut()?;
@@ -233,6 +260,19 @@ impl Iterator for Days<'_> {
                 return Some(read.map_err(|reason| at(line, reason)));
             }
         }
+    }
+}
+
+fn unpack(zip: &[u8]) -> Result<Vec<u8>, RatesFileError> {
+    let (mut bytes, mut count) = (Vec::new(), 0);
+    let read = archive::for_each_file::<io::Error>(zip, RATES_FILE_BYTES_MAX as u64, |_, file| {
+        count += 1;
+        file.read_to_end(&mut bytes).map(drop)
+    });
+    match read {
+        Ok(()) if count == 1 => Ok(bytes),
+        Err(error) if error.kind() == io::ErrorKind::FileTooLarge => Err(RatesFileError::TooLarge),
+        _ => Err(RatesFileError::Archive),
     }
 }
 
@@ -311,6 +351,25 @@ mod tests {
             "\"Date\"\t\"GBP\"\t\"CZK\"\r\"02-Mar-2026\"\t\"0.85\"\t\"24.455\"\r",
         ] {
             assert_eq!(read(file).as_ref(), Ok(&plain), "{file}");
+        }
+    }
+
+    #[test]
+    fn xml_gives_the_rates_of_csv_or_none() {
+        let rate = "<Cube currency='GBP' rate='0.85'/>";
+        let day = format!("<Cube time='2026-03-02'>{rate}</Cube>");
+        let xml = format!("<g:Envelope><g:subject>x</g:subject><Cube>{day}</Cube></g:Envelope>");
+        assert_eq!(read(&xml).unwrap(), read("Date,GBP\n2026-03-02,0.85\n").unwrap());
+        assert!((0..xml.len()).all(|end| read(&xml[..end]).is_err()));
+        for (file, error) in [
+            (xml.replace(rate, &rate.repeat(2)), "GBP twice"),
+            (xml.replace(&day, &day.repeat(2)), "the same day"),
+            (xml.replace(&day, rate), "no `time`"),
+            (xml.replace(rate, ""), "no rates"),
+            (xml.replace('.', ","), "a comma"),
+            (xml.repeat(2), "not the ECB's"),
+        ] {
+            assert!(read(&file).unwrap_err().to_string().contains(error), "{file}");
         }
     }
 
