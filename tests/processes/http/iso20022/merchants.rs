@@ -26,7 +26,7 @@ pub fn a_merchant_pays_and_gets_returns(alpha: &Bank, bravo: &Bank) {
     bravo.has("kim", 200);
 
     let path = "/v1/customers/kim/statement?format=camt.053";
-    let statement = || bravo.api.get(path).is(200, &json!({})).text.clone();
+    let statement = || bravo.api.get(path).is(200, &json!({})).text;
     let (xml, folder) = (statement(), scratch());
     let file = folder.path().join("statement.xml");
     fs::write(&file, &xml).unwrap();
