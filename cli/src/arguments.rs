@@ -207,7 +207,7 @@ pub enum UserCommand {
     /// List, set or erase the display names of accounts.
     #[command(subcommand)]
     Names(NamesCommand),
-    /// Screen names against OFAC's sanctions list.
+    /// Screen names against sanctions lists.
     ///
     /// Exit code 0: every name was screened, and has no hit or only dismissed ones. 1: it is not so.
     Screen(ScreenArguments),

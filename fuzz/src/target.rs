@@ -86,6 +86,7 @@ pub const TARGETS: [Target; 58] = [
     target("dealer_question", market::dealer_question, market::dealer_questions, TEXT),
     target("price_list", market::price_list, market::price_lists, TEXT),
     target("sanctions", crate::sanctions::check, crate::sanctions::samples, TEXT),
+    target("sanctions_lists", crate::sanctions::any_list, crate::sanctions::all_forms, TEXT),
     target("iso20022", crate::iso20022::check, crate::iso20022::samples, TEXT),
 ];
 

@@ -71,7 +71,7 @@ smoke_tests! {
     execution, stored_value, stored_block, served_blocks, log_mark, format_file, journal, rows_gz,
     statement, workbook, opening_sums, policy_file, proof_file, credentials, key_file, key_uri,
     store_location, block_frame, pack, checkpoint_file, warehouse_entry, warehouse_file,
-    rates_file, quote_text, dealer_question, price_list, sanctions, iso20022,
+    rates_file, quote_text, dealer_question, price_list, sanctions, sanctions_lists, iso20022,
 }
 
 #[test]

@@ -57,6 +57,7 @@ fn a_person_decides_each_hit_and_a_dismissed_one_stays_away_until_its_entry_chan
     assert_eq!(decide("dismissed", "again").json, dismissed.json);
     decide("confirmed", "no").blames("state", "dismissed already");
     cluster.says(&screen("--customers"), 0, &["1 dismissed before"]);
+    another_list_leaves_it_dismissed(&cluster, &screen("--customers"));
     cluster.says(&format!("hits show {id}"), 0, &["by key ", "born in 1990", "DOB 1960"]);
 
     an_officer_reopens_it_on_the_pages(&api, id);
@@ -81,6 +82,16 @@ fn a_person_decides_each_hit_and_a_dismissed_one_stays_away_until_its_entry_chan
     assert!(api.browser().page("screening").contains("Not allowed"));
     cluster.says("accounts erase c1", 0, &[]);
     assert!(!cluster.run(&["hits", "list", "--state", "confirmed"]).contains("Борис"));
+}
+
+fn another_list_leaves_it_dismissed(cluster: &Cluster, screen: &str) {
+    let folder = cluster.path().join("more");
+    let un = include_str!("../../../crates/screening/tests/forms/un.xml");
+    std::fs::create_dir(&folder).unwrap();
+    std::fs::write(folder.join("un.xml"), un).unwrap();
+    std::fs::write(folder.join("comments.csv"), "7,more remarks\n").unwrap();
+    let screen = format!("{screen} --list {}", folder.display());
+    cluster.says(&screen, 0, &["UN un: 1 entries", "4 listed ones", "1 dismissed before"]);
 }
 
 fn an_officer_reopens_it_on_the_pages(api: &Api, id: &str) {

@@ -39,13 +39,14 @@ pub struct ScreeningHit {
 
 #[derive(Serialize, ToSchema)]
 struct ListedParty {
-    /// OFAC's number.
+    /// OFAC's number, or the digits of another list's id.
     entry: u32,
     /// The name or alias that has matched.
     name: String,
     main_name: String,
     /// `person`, `organization`, `vessel` or `aircraft`.
     kind: String,
+    /// Except for OFAC, they begin with the list and the entry's id, as in `UK RUS0042: `.
     programs: String,
     /// Dates of birth, passports and the like.
     remarks: String,
