@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 58] = [
+pub const TARGETS: [Target; 59] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
