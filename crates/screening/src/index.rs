@@ -15,7 +15,12 @@ const PERSONAL_COST_MAX: usize = 5;
 
 /// It can be shared between threads.
 pub struct Screener<'a> {
-    names: Vec<Listed<'a>>,
+    entries: Vec<&'a Entry>,
+    index: Index,
+}
+
+pub(crate) struct Index {
+    names: Vec<Listed>,
     /// Each different word of the list, and where it stands.
     words: Vec<(Word, Vec<Place>)>,
     /// These three lead to places in `words`.
@@ -35,9 +40,12 @@ pub struct Match<'a> {
     pub score: u8,
 }
 
-struct Listed<'a> {
-    entry: &'a Entry,
-    text: &'a str,
+struct Listed {
+    /// The position of its entry, because two lists can have the same number.
+    entry: usize,
+    /// Its position among the entry's names.
+    text: usize,
+    kind: Kind,
     name: Name,
 }
 
@@ -48,12 +56,28 @@ type Spelled = (Spelling, Vec<Place>);
 impl<'a> Screener<'a> {
     #[must_use]
     pub fn new(list: &'a List) -> Self {
+        Self { entries: list.entries().collect(), index: Index::new(list.entries()) }
+    }
+
+    /// The entries with a score of at least `threshold`, the best first.
+    #[must_use]
+    pub fn screen(&self, name: &Name, threshold: u8) -> Vec<Match<'a>> {
+        let found = self.index.find(name, threshold).into_iter().map(|(entry, text, score)| {
+            let entry = self.entries[entry];
+            Match { entry, listed_name: &entry.names[text], score }
+        });
+        found.collect()
+    }
+}
+
+impl Index {
+    pub fn new<'a>(entries: impl Iterator<Item = &'a Entry>) -> Self {
         let (mut names, mut words) = (Vec::new(), Vec::<(Word, Vec<Place>)>::new());
         let (mut known, mut joins) = (HashMap::new(), HashMap::<_, Vec<_>>::new());
-        for (entry, text) in
-            list.entries().flat_map(|it| it.names.iter().map(move |text| (it, text)))
+        for ((entry, listed), text) in
+            entries.enumerate().flat_map(|it| (0..it.1.names.len()).map(move |text| (it, text)))
         {
-            let name = Name::new(text).expect("the list has checked its names");
+            let name = Name::new(&listed.names[text]).expect("the list has checked its names");
             for (place, word) in name.words.iter().enumerate() {
                 let key = (word.spelling.clone(), word.role as u8, word.lacks_vowels);
                 let number = *known.entry(key).or_insert_with(|| {
@@ -65,7 +89,7 @@ impl<'a> Screener<'a> {
             for join in &name.joins {
                 joins.entry(join.sound.clone()).or_default().push((names.len(), join.mask));
             }
-            names.push(Listed { entry, text, name });
+            names.push(Listed { entry, text, kind: listed.kind, name });
         }
         let (by_shortened_sound, by_sound, by_consonants) = Default::default();
         let by_outline = by_outline(&names);
@@ -88,7 +112,7 @@ impl<'a> Screener<'a> {
     fn is_personal(&self, name: &Name) -> bool {
         let [word] = name.words.as_slice() else { return false };
         let mut places = self.alike(word, PERSONAL_COST_MAX).flatten();
-        places.any(|it| self.names[it.0].entry.kind == Kind::Person)
+        places.any(|it| self.names[it.0].kind == Kind::Person)
     }
 
     /// Where the words stand that differ from `word` by at most `cost_max`.
@@ -103,26 +127,23 @@ impl<'a> Screener<'a> {
         alike.into_iter().map(|it| self.words[it].1.as_slice())
     }
 
-    /// The entries with a score of at least `threshold`, the best first.
-    #[must_use]
-    pub fn screen(&self, name: &Name, threshold: u8) -> Vec<Match<'a>> {
-        let mut best = BTreeMap::<u32, Match<'a>>::new();
+    /// The positions of each matching entry and of its best name, with the score. The best is first.
+    pub fn find(&self, name: &Name, threshold: u8) -> Vec<(usize, usize, u8)> {
+        let mut best = BTreeMap::<usize, (usize, usize, u8)>::new();
         let partners = self.partners(name);
         for group in partners.chunk_by(|one, other| one.0.0 == other.0.0) {
-            let Listed { entry, text, name: listed } = &self.names[group[0].0.0];
+            let Listed { entry, text, kind, name: listed } = &self.names[group[0].0.0];
             let (theirs, own) = group.iter().fold((0, 0), |all, it| (all.0 | it.0.1, all.1 | it.1));
             if !can_match(name, own, listed, theirs) {
                 continue;
             }
-            let found = Match { entry, listed_name: text, score: score(name, listed, entry.kind) };
-            if found.score >= threshold.max(1)
-                && best.get(&entry.number).is_none_or(|it| it.score < found.score)
-            {
-                best.insert(entry.number, found);
+            let score = score(name, listed, *kind);
+            if score >= threshold.max(1) && best.get(entry).is_none_or(|it| it.2 < score) {
+                best.insert(*entry, (*entry, *text, score));
             }
         }
         let mut matches: Vec<_> = best.into_values().collect();
-        matches.sort_by_key(|it| std::cmp::Reverse(it.score));
+        matches.sort_by_key(|it| std::cmp::Reverse(it.2));
         matches
     }
 
@@ -161,7 +182,7 @@ fn spellings(name: &Name) -> impl Iterator<Item = (&Spelling, u64)> {
     words.chain(name.joins.iter().map(|it| (&it.spelling, it.mask)))
 }
 
-fn by_outline(names: &[Listed<'_>]) -> [HashMap<String, Vec<Spelled>>; 2] {
+fn by_outline(names: &[Listed]) -> [HashMap<String, Vec<Spelled>>; 2] {
     let (mut all, mut known) = (<[HashMap<_, Vec<Spelled>>; 2]>::default(), HashMap::new());
     for (number, listed) in names.iter().enumerate() {
         for (spelling, mask) in spellings(&listed.name) {

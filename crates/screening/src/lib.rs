@@ -1,10 +1,11 @@
-//! Layer 4: compares names in any script with OFAC's list of sanctioned parties. It has no IO.
+//! Layer 4: compares names in any script with the sanctions lists of OFAC, the UN, the EU and the UK.
 //!
 //! ```text
-//! sdn.csv, alt.csv ──▶ list ──▶ name ──▶ index ──▶ score ──▶ matches
+//! files ──▶ reader ─┬─▶ forms, record ─────┬─▶ party ──▶ lists ──▶ name, index, score
+//!                   └─▶ ofac_files, list ──┘
 //! ```
 //!
-//! Scores are integers, so every machine finds the same matches.
+//! Only `files` has IO. Scores are integers, so every machine finds the same matches.
 //! docs/compliance/sanctions.md has the measured errors.
 
 mod arabic;
@@ -16,7 +17,18 @@ mod vocabulary;
 mod index;
 mod score;
 
+mod files;
+mod forms;
+mod lists;
+mod ofac_files;
+mod party;
+mod reader;
+mod record;
+
+pub use forms::Source;
 pub use index::{Match, Screener};
 pub use list::{ENTRIES_MAX, Entry, Kind, LIST_BYTES_MAX, List, ListError};
+pub use lists::{Found, Lists, ListsError, Publication};
 pub use name::{NAME_CHARACTERS_MAX, Name, NameError, WORDS_MAX};
+pub use party::Party;
 pub use score::{THRESHOLD_DEFAULT, THRESHOLD_MIN, score};

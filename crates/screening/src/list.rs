@@ -11,13 +11,13 @@ use tributary_csv::{ByteRecord, LineError, Start, Text};
 
 use crate::name::{Name, NameError};
 
-/// Of one file. The list of 2021 has 2 MB.
+/// Of a ZIP archive, or one of OFAC's CSV files. The list of 2021 has 2 MB.
 pub const LIST_BYTES_MAX: usize = 64 << 20;
 /// Entries and aliases together. The list of 2021 has 20,886.
 pub const ENTRIES_MAX: usize = 500_000;
-const ENTRY_FIELDS: usize = 12;
-const ALIAS_FIELDS: usize = 5;
-const COMMENT_FIELDS: usize = 2;
+pub(crate) const ENTRY_FIELDS: usize = 12;
+pub(crate) const ALIAS_FIELDS: usize = 5;
+pub(crate) const COMMENT_FIELDS: usize = 2;
 /// OFAC cuts remarks after this many characters, also within a word.
 const REMARKS_CUT: usize = 1_000;
 const EMPTY: &str = "-0-";
@@ -34,7 +34,7 @@ pub struct List {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// OFAC's `ent_num`.
+    /// OFAC's `ent_num`, or the digits of another list's id.
     pub number: u32,
     pub kind: Kind,
     /// The main name first, then the aliases.

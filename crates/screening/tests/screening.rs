@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use tributary_screening::{
-    Kind, List, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN, score,
+    Kind, List, Lists, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN, score,
 };
 use tributary_testing::needs;
 
@@ -172,14 +172,16 @@ fn on_the_other_half_it_beats_both_baselines() {
 fn at_most_12_of_1000_unlisted_people_are_flagged() {
     let (Some(list), Some(people)) = (ofac(), rows("not-listed-people.csv")) else { return };
     assert_eq!((list.name_count(), people.len()), (20_886, 1_000));
-    let (screener, began, mut flagged) = (Screener::new(&list), Instant::now(), 0);
+    let (screener, began, mut flagged, mut hits) = (Screener::new(&list), Instant::now(), 0, 0);
     for person in people.iter().map(|it| &it["full_name"]) {
-        if let Some(best) = screener.screen(&name(person), THRESHOLD_DEFAULT).first() {
+        let found = screener.screen(&name(person), THRESHOLD_DEFAULT);
+        hits += found.len();
+        if let Some(best) = found.first() {
             println!("{person} | {} | {}", best.listed_name, best.score);
             flagged += 1;
         }
     }
-    println!("{flagged} flagged in {:?}", began.elapsed());
+    println!("{flagged} flagged, with {hits} hits, in {:?}", began.elapsed());
     assert!(flagged <= 12);
 }
 
@@ -286,17 +288,30 @@ fn listed_names_are_found_with_a_city_cut_or_with_a_title() {
 fn the_arabic_spellings_of_the_un_find_its_latin_names() {
     let Some(path) = needs::shared("data/published/sanctions/un.xml") else { return };
     let (mut latin, mut arabic) = (Vec::new(), Vec::new());
-    let xml = std::fs::read_to_string(path).unwrap();
-    for person in xml.split("</INDIVIDUAL>").filter(|it| it.contains("<INDIVIDUAL>")) {
-        let field = |tag| person.split_once(&format!("<{tag}>"))?.1.split('<').next();
-        let number = field("DATAID").unwrap().parse().unwrap();
-        let parts = ["FIRST_NAME", "SECOND_NAME", "THIRD_NAME", "FOURTH_NAME"].map(field);
-        let words = parts.into_iter().flatten().flat_map(str::split_whitespace);
-        latin.push((number, "individual", Vec::from_iter(words).join(" ")));
-        let original = field("NAME_ORIGINAL_SCRIPT").unwrap_or_default();
-        if original.contains(|it| matches!(it, '\u{600}'..='\u{6ff}')) {
-            arabic.push((number, original.to_owned()));
-        }
+    // Without aliases, an entry has only its Latin name and the original one.
+    let xml = std::fs::read_to_string(path).unwrap().replace("ALIAS_NAME", "UNUSED");
+    let lists = Lists::parse(&[("un.xml", xml.as_bytes())]).unwrap();
+    for entry in lists.parties().iter().map(|it| &it.entry).filter(|it| it.kind == Kind::Person) {
+        latin.push((entry.number, "individual", &entry.names[0]));
+        let is_arabic = |name: &&String| name.contains(|it| matches!(it, '\u{600}'..='\u{6ff}'));
+        // The longest is the whole field.
+        let original = entry.names[1..].iter().filter(is_arabic).max_by_key(|it| it.len());
+        arabic.extend(original.map(|it| (entry.number, it.clone())));
     }
     assert_found(&Screener::new(&list_of(latin)), "Arabic", 75, &arabic);
+}
+
+#[test]
+fn the_published_lists_are_read_as_one_folder() {
+    let Some(folder) = needs::shared("data/published/sanctions") else { return };
+    let lists = Lists::read(&[folder]).unwrap();
+    let expected = [
+        "EU sampleeu: 6 entries, 15 names, of 2020-04-15",
+        "OFAC sdn: 8 entries, 33 names, of 2020-04-22",
+        "UK samplehmt: 6 entries, 10 names, of 2020-04-27",
+        "UN un: 1003 entries, 4156 names, of 2026-02-27",
+    ];
+    assert_eq!(Vec::from_iter(lists.publications().iter().map(ToString::to_string)), expected);
+    assert_eq!(lists.parties().len(), 1_023);
+    assert!(!lists.screen(&name("Qasim Sulaimani"), 100).is_empty());
 }

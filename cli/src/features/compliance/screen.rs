@@ -1,8 +1,7 @@
-//! `screen`: compares names with OFAC's list, and queues the hits.
+//! `screen`: compares names with sanctions lists, and queues the hits.
 
 use std::fs::File;
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
@@ -12,9 +11,7 @@ use tributary_database::Database;
 use tributary_database::names::Filter;
 use tributary_database::screening::{Hit, HitState};
 use tributary_gateway::compliance::screening::subjects::{Subject, hit, plain, subjects_of};
-use tributary_screening::{
-    LIST_BYTES_MAX, List, Name, NameError, Screener, THRESHOLD_DEFAULT, THRESHOLD_MIN,
-};
+use tributary_screening::{Lists, Name, NameError, THRESHOLD_DEFAULT, THRESHOLD_MIN};
 
 use super::names_file::{FileOptions, NamesFile};
 use super::{ACTOR, hits};
@@ -39,9 +36,9 @@ pub struct ScreenArguments {
     /// Screen all customers and merchants whose names the institution's database has.
     #[arg(long, group = "names")]
     customers: bool,
-    /// OFAC's sdn.csv, as it is published.
-    #[arg(long, value_name = "FILE")]
-    list: PathBuf,
+    /// A list of OFAC, the UN, the EU or the UK in XML, CSV or ZIP, or a folder of them. Repeat it for several.
+    #[arg(long, value_name = "PATH", required = true)]
+    list: Vec<PathBuf>,
     /// OFAC's alt.csv of the same day.
     #[arg(long, value_name = "FILE")]
     aliases: Option<PathBuf>,
@@ -59,7 +56,7 @@ pub struct ScreenArguments {
 }
 
 struct Run<'a> {
-    screener: Screener<'a>,
+    lists: Lists,
     threshold: u8,
     queue: Option<&'a Database>,
     began: TimeMs,
@@ -75,14 +72,10 @@ pub async fn run(
 ) -> Result<ExitCode> {
     let root = (arguments.customers || !arguments.no_queue).then(root);
     let database = root.as_deref().map(crate::database::open).transpose()?;
-    let list = read_list(arguments)?;
-    if !list.has_end_marks() {
-        tell("warning: the list lacks OFAC's end mark, so check the count of listed names.");
-    }
+    let lists = read_lists(arguments)?;
     let queue = database.as_ref().filter(|_| !arguments.no_queue);
-    let (screener, threshold, began) = (Screener::new(&list), arguments.threshold, wall_clock());
-    let mut run =
-        Run { screener, threshold, queue, began, hits: Vec::new(), screened: 0, skipped: 0 };
+    let (threshold, began) = (arguments.threshold, wall_clock());
+    let mut run = Run { lists, threshold, queue, began, hits: Vec::new(), screened: 0, skipped: 0 };
     let mut encoding = Ok(());
     if let Some(path) = &arguments.file {
         let place = || format!("cannot read {}", path.display());
@@ -100,27 +93,14 @@ pub async fn run(
         crate::accounts::names::customers::take_over(&root, database).await?;
         run.screen_stored(database).await?;
     }
-    encoding.and(run.finish(&list, format).await)
+    encoding.and(run.finish(format).await)
 }
 
-fn read_list(arguments: &ScreenArguments) -> Result<List> {
-    let place = |path: &Path| format!("cannot read {}", path.display());
-    let read = |path: &Path| -> Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        File::open(path)?.take(LIST_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
-        Ok(bytes)
-    };
-    let list = read(&arguments.list).and_then(|it| Ok(List::parse(&it)?));
-    let mut list = list.with_context(|| place(&arguments.list))?;
-    if let Some(path) = &arguments.comments {
-        let bytes = read(path).with_context(|| place(path))?;
-        list = list.with_comments(&bytes).with_context(|| place(path))?;
-    }
-    let Some(path) = &arguments.aliases else {
-        tell("warning: without --aliases, a party is found only under its main name.");
-        return Ok(list);
-    };
-    read(path).and_then(|it| Ok(list.with_aliases(&it)?)).with_context(|| place(path))
+fn read_lists(ScreenArguments { list, aliases, comments, .. }: &ScreenArguments) -> Result<Lists> {
+    let lists = Lists::read(&Vec::from_iter(list.iter().chain(aliases).chain(comments).cloned()))?;
+    lists.publications().iter().for_each(|it| tell(&format!("{it}.")));
+    lists.warnings().iter().for_each(|it| tell(&format!("warning: {it}.")));
+    Ok(lists)
 }
 
 impl Run<'_> {
@@ -180,7 +160,7 @@ impl Run<'_> {
 
     fn on_all_cores(&self, subjects: &[Subject]) -> Vec<Result<Vec<Hit>, NameError>> {
         let screen = |subject: &Subject| {
-            let matches = self.screener.screen(&Name::new(&subject.name)?, self.threshold);
+            let matches = self.lists.screen(&Name::new(&subject.name)?, self.threshold);
             Ok(matches.iter().map(|it| hit(subject, it, self.began)).collect())
         };
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -196,13 +176,13 @@ impl Run<'_> {
         })
     }
 
-    async fn finish(self, list: &List, format: Format) -> Result<ExitCode> {
+    async fn finish(self, format: Format) -> Result<ExitCode> {
         let Self { mut hits, screened, skipped, threshold, began, .. } = self;
         hits.sort_by(|one, other| (other.score, &one.id).cmp(&(one.score, &other.id)));
         hits.dedup_by(|one, other| one.id == other.id);
         let dismissed = hits.iter().filter(|it| it.state == HitState::Dismissed).count();
         hits.retain(|it| it.state != HitState::Dismissed);
-        let (count, listed) = (hits.len(), list.name_count());
+        let (count, listed) = (hits.len(), self.lists.name_count());
         let mut summary = format!(
             "{screened} names against {listed} listed ones, from score {threshold}: {count} hits"
         );
