@@ -20,6 +20,7 @@ use crate::accounts::names::Names;
 use crate::events::chain_watch::ChainWatch;
 use crate::events::event::Newest;
 use crate::features::compliance::policies::watch::PolicyWatch;
+use crate::features::compliance::screening::state::Screening;
 use crate::limits::{HTTP2_REQUESTS_MAX, WAIT_DEFAULT};
 use crate::payments::join::Joiner;
 use crate::payments::texts::TextStore;
@@ -56,18 +57,25 @@ pub struct Api {
     pub(crate) alert_inbox: Option<Inbox>,
     pub(crate) payee_checks: Option<PayeeCheckSettings>,
     pub(crate) iso20022: Option<Iso20022Settings>,
+    pub screening: Screening,
     pub(crate) timers: Timers,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
 
 impl Api {
-    pub(crate) fn new(client: Client, settings: &GatewaySettings) -> anyhow::Result<Arc<Self>> {
+    pub(crate) fn new(
+        client: Client,
+        settings: &GatewaySettings,
+        screening: Screening,
+    ) -> anyhow::Result<Arc<Self>> {
         let (names, running, joiner, newest, is_stopping) = Default::default();
         let database = crate::database::open(&client, settings)?;
         anyhow::ensure!(
             matches!(client.access(), tributary_client::Access::Institution(_))
-                || settings.payee_checks.is_none() && settings.iso20022.is_none(),
-            "checks of payees and ISO 20022 need the certificate of a front-end"
+                || settings.payee_checks.is_none()
+                    && settings.iso20022.is_none()
+                    && settings.screening.is_none(),
+            "screening, checks of payees and ISO 20022 need the certificate of a front-end"
         );
         Ok(Arc::new(Self {
             payee_checks: settings.payee_checks,
@@ -108,6 +116,7 @@ impl Api {
                 .map(|it| Webhooks::open(it, &database))
                 .transpose()?,
             timers: Timers::from_environment()?,
+            screening,
             is_stopping,
             client,
             database,

@@ -43,6 +43,11 @@ const METRICS: &[(&str, &str)] = &[
     ),
     ("tributary_gateway_lost_references_total", "Texts of references for which there was no room."),
     ("tributary_gateway_open_hits", "Hits of screening that wait for a decision."),
+    ("tributary_gateway_screening_stale_lists", "Sanctions lists that are too old."),
+    ("tributary_gateway_screening_reload_failed", "1 while changed sanctions lists are refused."),
+    ("tributary_gateway_screening_editions", "Different sets of lists that the gateways use."),
+    ("tributary_gateway_screening_backlog", "Changed names to screen, plus 1 during a full pass."),
+    ("tributary_gateway_screening_failures_total", "Steps of live screening that have failed."),
     ("tributary_gateway_open_alerts", "Alerts that are not closed."),
     ("tributary_gateway_alert_failures_total", "Attempts to fetch alerts that have failed."),
     ("tributary_gateway_payee_checks_total", "Other institutions' checks of payees, by result."),
@@ -101,7 +106,7 @@ fn main(
         let tls = settings.https.clone().map(Tls::load).transpose()?;
         crate::database::location(&settings)?;
         if only_check {
-            return Ok(());
+            return settings.screening.map_or(Ok(()), |it| it.check_lists());
         }
         // A thread for each core: unlike a node, a gateway does all its work on these threads.
         tokio::runtime::Runtime::new()?.block_on(serve(&settings, config, tls, pages, started))

@@ -32,6 +32,7 @@ use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
 use crate::features::clearing;
+use crate::features::compliance::screening::{self, state::Screening};
 use crate::features::messages::responder::Responder;
 use crate::limits::{CONNECTIONS_MAX, IDLE_SECONDS_DEFAULT, STOP_WAIT_MAX};
 use crate::routes::Routes;
@@ -86,9 +87,11 @@ impl Gateway {
         {
             tracing::warn!(%error, "the limit on open files stays at {:?}", files.current);
         }
+        let lists = Screening::open(settings.screening.clone()).await?;
         let listener = listen(settings.listen)
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
-        let api = Api::new(client, settings)?;
+        let api = Api::new(client, settings, lists)?;
+        Box::pin(screening::upkeep::prepare(&api)).await;
         let routes = Arc::new(Routes::new(&api, pages(&api, settings)));
         api.chains.read_all(&api.client).await;
         let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
@@ -193,6 +196,7 @@ fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
     tasks.spawn(crate::payments::texts::run(Arc::clone(api)));
     tasks.spawn(crate::features::compliance::run(Arc::clone(api)));
     tasks.spawn(crate::features::compliance::fetch::run(Arc::clone(api)));
+    tasks.spawn(screening::upkeep::run(Arc::clone(api)));
     tasks.spawn(crate::features::iso20022::upkeep::run(Arc::clone(api)));
     tasks
 }

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use tributary_database::index::Retention;
 use tributary_objects::Location;
 use tributary_reports::times::DAY_MS;
+use tributary_screening::{THRESHOLD_DEFAULT, THRESHOLD_MIN};
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 
 use crate::limits::IDLE_SECONDS_MAX;
@@ -32,6 +33,8 @@ const INDEX_DAYS: u32 = 400;
 const INDEX_EVENTS_MAX: u64 = 100_000_000;
 const MISSES_PER_HOUR_MAX: u32 = 1_000;
 const ISO_TIMEOUT_SECONDS: u32 = 3_600;
+const SCREENING_THRESHOLD: u8 = 85;
+const _: () = assert!(SCREENING_THRESHOLD == THRESHOLD_DEFAULT);
 const _: () = assert!(
     INDEX_DAYS == Retention::DEFAULT.days && INDEX_EVENTS_MAX == Retention::DEFAULT.events_max
 );
@@ -96,6 +99,9 @@ pub struct GatewaySettings {
     /// Switches ISO 20022 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iso20022: Option<Iso20022Settings>,
+    /// Switches live screening on: a sanctions hit freezes its account or stops its transfer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub screening: Option<ScreeningSettings>,
     /// The index of payments.
     #[serde(default, skip_serializing_if = "IndexSettings::is_default")]
     pub index: IndexSettings,
@@ -171,6 +177,41 @@ impl Iso20022Settings {
     }
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ScreeningSettings {
+    /// The files or folders of the sanctions lists. There must be one. Changed files are read again.
+    #[serde(default)]
+    pub lists: Vec<PathBuf>,
+    /// The lowest score of a hit, from 60 to 100.
+    pub threshold: u8,
+    /// A list that is older than this raises an alert.
+    pub stale_days: u32,
+    /// With `false`, an account stays frozen after its hits are dismissed, until someone reopens it.
+    pub reopens: bool,
+}
+
+impl Default for ScreeningSettings {
+    fn default() -> Self {
+        Self { lists: Vec::new(), threshold: SCREENING_THRESHOLD, stale_days: 30, reopens: true }
+    }
+}
+
+impl ScreeningSettings {
+    fn validate(&self) -> Result<(), SettingsError> {
+        let (key, reason) = if self.lists.is_empty() {
+            ("lists", "it must name a file or folder".to_owned())
+        } else if !(THRESHOLD_MIN..=100).contains(&self.threshold) {
+            ("threshold", format!("it must be from {THRESHOLD_MIN} to 100"))
+        } else if self.stale_days == 0 {
+            ("stale_days", "it must be at least 1".to_owned())
+        } else {
+            return Ok(());
+        };
+        Err(SettingsError::Invalid { key: format!("screening.{key}"), reason })
+    }
+}
+
 fn default_webhooks() -> PathBuf {
     "webhooks".into()
 }
@@ -197,6 +238,9 @@ impl Settings for GatewaySettings {
         self.alerts = self.alerts.as_ref().map(|store| store.relative_to(base));
         if let Some(webhooks) = &mut self.webhooks {
             resolve(base, &mut webhooks.directory);
+        }
+        if let Some(screening) = &mut self.screening {
+            screening.lists.iter_mut().for_each(|path| resolve(base, path));
         }
         if let Some(https) = &mut self.https {
             resolve(base, &mut https.certificate);
@@ -225,6 +269,7 @@ impl Settings for GatewaySettings {
             let (key, reason) = ("iso20022.timeout_seconds", "it must be from 1 to 86400");
             return Err(SettingsError::Invalid { key: key.to_owned(), reason: reason.to_owned() });
         }
+        self.screening.iter().try_for_each(ScreeningSettings::validate)?;
         if self.https.is_some() || self.listen.ip().is_loopback() {
             return Ok(());
         }

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
     AccountClass, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId, Client,
-    FloatPolicy, NewUser, PublicKey, SetFloat, operation, status_change,
+    FloatPolicy, NewUser, PublicKey, SetFloat, operation,
 };
 use tributary_database::names::{NewName, name_of_text};
 use tributary_reports::Blocked;
@@ -15,6 +15,7 @@ use tributary_reports::Blocked;
 use crate::accounts::names::{self, Found, ISSUER, Name, customers, find_customer, find_merchant};
 use crate::commands::{amount, apply, currency, definite, word};
 use crate::exit::{WrongUsage, tell};
+use crate::features::compliance::freezes::set_status;
 use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
@@ -141,7 +142,7 @@ pub async fn accounts(
         AccountChange::Status(command) => {
             let (name, status) = command.parts();
             let found = find_customer(client, root, &name).await?;
-            apply(client, status_change(found.id, status)).await?;
+            set_status(client, root, found.id, status).await?;
             found
         }
     };
@@ -172,29 +173,29 @@ pub async fn merchants(
 ) -> Result<()> {
     let reopens = matches!(command, MerchantChange::Status(StatusCommand::Reopen { .. }));
     let mut opened = None;
-    let (account, change) = match command {
+    let account = match command {
         MerchantChange::Open { account, float, low_mark } => {
             let (name, asset) =
                 (account.name.0, check_new(client, &account, AccountClass::Hf).await?);
             let float = float_policy(client, asset, &float, &low_mark).await?;
             opened = Some(NewName { display_name: account.name.1, ..NewName::merchant(name) });
-            (
-                client.place_merchant(&name, asset),
-                client.admin().merchant_opening(&name, asset, float),
-            )
+            let account = client.place_merchant(&name, asset);
+            apply(client, client.admin().merchant_opening(&name, asset, float)).await?;
+            account
         }
         MerchantChange::Float { name, amount, low_mark } => {
             let Found { id: account, asset, .. } = find_merchant(client, root, &name).await?;
             let float = float_policy(client, asset, &amount, &low_mark).await?;
-            (account, operation(Action::SetFloat(SetFloat { account, float })))
+            apply(client, operation(Action::SetFloat(SetFloat { account, float }))).await?;
+            account
         }
         MerchantChange::Status(command) => {
             let (name, status) = command.parts();
             let account = find_merchant(client, root, &name).await?.id;
-            (account, status_change(account, status))
+            set_status(client, root, account, status).await?;
+            account
         }
     };
-    apply(client, change).await?;
     let merchant = client.settled_merchant(account).await.context(DONE)?.context(DONE)?.value;
     if let Some(new) = opened {
         customers::remember(client, root, vec![new]).await;

@@ -1,6 +1,7 @@
 //! The commands of a compliance officer.
 
 pub mod alerts;
+pub mod freezes;
 pub mod hits;
 pub(crate) mod legal_orders;
 pub(crate) mod levels;

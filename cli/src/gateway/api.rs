@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use tributary_gateway::GatewaySettings;
 use tributary_gateway::settings::{
-    HttpsFiles, IndexSettings, IpNet, Iso20022Settings, PayeeCheckSettings, WebhookSettings,
+    HttpsFiles, IndexSettings, IpNet, Iso20022Settings, PayeeCheckSettings, ScreeningSettings,
+    WebhookSettings,
 };
 use tributary_objects::Location;
 
@@ -55,6 +56,9 @@ pub struct ServeArguments {
     /// Take transfers without a UETR, and derive it from their TxId.
     #[arg(long, requires = "iso20022")]
     derive_uetr: bool,
+    /// Screen accounts and transfers against this sanctions list, or folder of lists. A hit stops them.
+    #[arg(long, value_name = "PATH")]
+    screen: Vec<PathBuf>,
     /// Neither write nor read the index of payments.
     #[arg(long)]
     no_index: bool,
@@ -81,6 +85,8 @@ impl ServeArguments {
                 timeout_seconds: None,
                 derive_uetr: self.derive_uetr,
             }),
+            screening: (!self.screen.is_empty())
+                .then(|| ScreeningSettings { lists: self.screen, ..ScreeningSettings::default() }),
             ..local_settings(root, self.listen, self.allow_webhooks)
         }
     }
@@ -104,6 +110,7 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         alerts: None,
         payee_checks: None,
         iso20022: None,
+        screening: None,
         index: IndexSettings::default(),
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),

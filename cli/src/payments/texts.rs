@@ -175,10 +175,12 @@ pub async fn erase(root: &Path, arguments: &EraseArguments, format: Format) -> R
             Some(id) => id,
             None => find_customer(&client, root, name).await?.id,
         };
+        database.check_erasure(customer).await.context(again)??;
         texts::erase_customer(&database, customer).await.context(again)?;
         ("customer", customer.to_string())
     } else if let Some(name) = &arguments.merchant {
         let merchant = find_merchant(&client, root, name).await?.id;
+        database.check_erasure(merchant).await.context(again)??;
         Box::pin(texts::erase_merchant(&client, &database, merchant)).await.context(again)?;
         ("merchant", merchant.to_string())
     } else {

@@ -30,6 +30,6 @@ pub use database::{Database, Owner};
 pub use decision::{Decision, Reason};
 pub use error::{Error, Result};
 pub use features::compliance::alerts;
-pub use features::compliance::screening;
+pub use features::compliance::{editions, screening, stops};
 pub use features::iso20022;
 pub use location::Location;

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
 use tributary_client::{
-    AccountClass, AccountId, AccountName, AccountStatus, AssetCode, OutcomeCode, status_change,
+    AccountClass, AccountId, AccountName, AccountStatus, AssetCode, OutcomeCode,
 };
 use tributary_database::names::{Change, NewName, Profile, ProfileKey, name_of_text};
 use tributary_reports::{Blocked, ISSUER};
@@ -37,7 +37,7 @@ pub(crate) struct Opened {
     name: AccountName,
     #[schema(value_type = String)]
     currency: AssetCode,
-    /// `open`, or `frozen` for an account that existed.
+    /// `open`, or `frozen` for an account that existed or has a hit of live screening.
     #[schema(value_type = String)]
     status: AccountStatus,
     #[serde(flatten)]
@@ -67,7 +67,7 @@ pub(crate) struct Opening {
 }
 
 impl Opening {
-    /// With texts, no account is opened while the database is down.
+    /// With texts or live screening, no account is opened while the database is down.
     pub async fn check(
         caller: &Caller,
         class: AccountClass,
@@ -86,7 +86,7 @@ impl Opening {
             metadata: texts.metadata.filter(|it| !it.is_empty()),
             sees_customers: None,
         };
-        if texts != Change::default() {
+        if texts != Change::default() || caller.api.has_lists() {
             caller.api.database.check().await?;
         }
         Ok(Self {
@@ -101,7 +101,7 @@ impl Opening {
         caller: &Caller,
         id: AccountId,
         currency: AssetCode,
-        status: AccountStatus,
+        mut status: AccountStatus,
     ) -> Result<(StatusCode, Json<Opened>), Problem> {
         let name = self.new.name;
         if status == AccountStatus::Closed {
@@ -110,15 +110,20 @@ impl Opening {
             return Err(problem.and("choose another name").at("name"));
         }
         let mut texts = AccountTexts::default();
-        if self.texts == Change::default() {
+        let has_texts = self.texts != Change::default();
+        if !has_texts {
             remember(caller, &self.new).await;
-        } else {
+        }
+        if has_texts || caller.api.has_lists() {
             let stored = caller
                 .api
                 .database
                 .open_profile(ProfileKey::of(id), &self.new, self.texts.clone())
                 .await?;
-            texts = AccountTexts::after_change(caller, id, &stored, &self.texts);
+            if has_texts {
+                texts = AccountTexts::after_change(caller, id, &stored, &self.texts);
+            }
+            status = Box::pin(caller.screen_account(id, stored)).await?.unwrap_or(status);
         }
         texts.name_text = Some(self.new.display_name.unwrap_or_else(|| name.to_string()));
         let blocked = Blocked::read(&caller.client(), id).await?;
@@ -162,7 +167,7 @@ pub async fn set_status(
     status: AccountStatus,
 ) -> Result<(), Problem> {
     caller.require(Scope::Accounts)?;
-    Ok(caller.client().admin().apply(status_change(account, status)).await?)
+    caller.apply_status(account, status).await
 }
 
 pub(crate) async fn change_status(
@@ -188,11 +193,17 @@ pub(crate) async fn change_texts(
         caller.require(Scope::Admin)?;
     }
     let id = own_account(caller, class, account).await?;
+    if change.display_name == Some(None) {
+        caller.api.database.check_erasure(id).await??;
+    }
     if let Some(sees) = change.sees_customers {
         caller.log_act(&format!("set sees_customers to {sees}"), &id.to_string()).await?;
     }
     let stored = caller.api.name_book.change(id, account.name(), change.clone()).await;
     let stored = stored.map_err(|error| failure(error, id, "update", " --display-name ''"))?;
+    if change.display_name.is_some() {
+        Box::pin(caller.screen_account(id, stored.clone())).await?;
+    }
     Ok(Json(AccountTexts::after_change(caller, id, &stored, &change)))
 }
 
@@ -200,6 +211,7 @@ pub(crate) async fn change_texts(
 pub async fn erase(caller: &Caller, account: AccountId) -> Result<(), Problem> {
     caller.require(Scope::Admin)?;
     own_account(caller, account.class(), Account::Id(account)).await?;
+    caller.api.database.check_erasure(account).await??;
     if account.class() == AccountClass::User {
         caller.api.erase_texts_of_customer(account).await?;
     }

@@ -58,6 +58,7 @@ async fn erase_customer_payment_texts(
 ) -> Result<StatusCode, Problem> {
     caller.require(Scope::Admin)?;
     let customer = caller.customer(customer).await.map_err(in_path)?;
+    caller.api.database.check_erasure(customer).await??;
     caller.log_act("erase the texts of a customer's payments", &customer.to_string()).await?;
     caller.api.erase_texts_of_customer(customer).await.map(|()| StatusCode::NO_CONTENT)
 }
@@ -78,6 +79,7 @@ async fn erase_merchant_payment_texts(
 ) -> Result<StatusCode, Problem> {
     caller.require(Scope::Admin)?;
     let merchant = own_account(&caller, AccountClass::Hf, merchant).await?;
+    caller.api.database.check_erasure(merchant).await??;
     caller.log_act("erase the texts of a merchant's payments", &merchant.to_string()).await?;
     crate::payments::texts::erase_merchant(&caller, merchant).await.map(|()| StatusCode::NO_CONTENT)
 }

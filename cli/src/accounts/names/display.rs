@@ -47,7 +47,8 @@ pub enum NamesCommand {
 
 pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<()> {
     ensure!(root.is_dir(), "{} holds no cluster", root.display());
-    let book = offline_book(root, crate::database::open(root)?)?;
+    let database = crate::database::open(root)?;
+    let book = offline_book(root, database.clone())?;
     let shown = match command {
         NamesCommand::List => all(&book).await.context("cannot read the display names")?,
         NamesCommand::Show { account } => {
@@ -72,6 +73,9 @@ pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<(
             [(account, text)].into()
         }
         NamesCommand::Erase { account } => {
+            for id in book.namesakes(&account) {
+                database.check_erasure(id).await.context("cannot erase the display name")??;
+            }
             let had_one =
                 book.erase_display_name(account).await.context("cannot erase the display name")?;
             ensure!(had_one, "{account} has no display name: see `names list`");

@@ -57,6 +57,9 @@ pub async fn update(
         bail!(WrongUsage("say what to change, for example with --display-name".to_owned()));
     }
     check_own(client, found)?;
+    if change.display_name == Some(None) {
+        crate::database::open(root)?.check_erasure(found.id).await??;
+    }
     let profile = book(client, root)?.change(found.id, found.label.parse().ok(), change).await?;
     let mut document = json!({ "name": found.label, "account": found.id });
     extend_json(&mut document, found.id, &profile);
@@ -71,8 +74,10 @@ pub async fn update(
 
 pub async fn erase(client: &Client, root: &Path, found: &Found) -> Result<()> {
     check_own(client, found)?;
+    let database = crate::database::open(root)?;
+    database.check_erasure(found.id).await??;
     if found.id.class() == AccountClass::User {
-        erase_customer(&crate::database::open(root)?, found.id).await?;
+        erase_customer(&database, found.id).await?;
     }
     book(client, root)?.erase(found.id).await?;
     tell(&format!("The texts of {} are erased.", found.id));

@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
 use tributary_alerts::Inbox;
-use tributary_client::{AccountId, AccountStatus, Client, Money, status_change};
+use tributary_client::{AccountId, AccountStatus, Client, Money};
 use tributary_database::Database;
 use tributary_database::alerts::AlertRange;
 use tributary_gateway::compliance::alerts::{
@@ -18,6 +18,7 @@ use tributary_objects::Location;
 
 use self::backtest::BacktestArguments;
 use super::DecisionArguments;
+use super::freezes::set_status;
 use crate::connect::connect;
 use crate::exit::{WrongUsage, tell};
 use crate::output::{self, Format, Rows, cells, print_line};
@@ -127,8 +128,8 @@ pub async fn run(root: &Path, arguments: AlertsArguments, format: Format) -> Res
             let stored = session.find(&id).await?;
             let decision = decision.logged(&session.database, alerts::action(block), &id).await?;
             if block && !stored.has_blocked {
-                let freeze = status_change(stored.alert.account, AccountStatus::Frozen);
-                session.client.admin().apply(freeze).await?;
+                set_status(&session.client, root, stored.alert.account, AccountStatus::Frozen)
+                    .await?;
             }
             session.database.close_alert(&id, block, &decision).await?;
             session.show(&id).await

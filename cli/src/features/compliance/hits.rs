@@ -5,10 +5,13 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::wall_clock;
+use tributary_database::Database;
 use tributary_database::screening::{Hit, HitId, HitState};
 use tributary_gateway::compliance::hits::ScreeningHit;
+use tributary_gateway::compliance::screening::effects::HitEffects;
 
 use super::{ACTOR, DecisionArguments};
+use crate::connect::connect;
 use crate::exit::tell;
 use crate::output::{self, Format, Rows, cells, print_line};
 use crate::times::iso;
@@ -39,7 +42,7 @@ pub enum HitsCommand {
         /// The hit's id.
         id: HitId,
     },
-    /// Record that the customer is the listed party. It blocks no account.
+    /// Record that the customer is the listed party. What live screening has stopped stays stopped.
     Confirm(HitDecision),
     /// Record that the customer is another party. The hit returns only if name or entry changes.
     Dismiss(HitDecision),
@@ -71,7 +74,7 @@ pub async fn run(root: &Path, command: HitsCommand, format: Format) -> Result<()
             return print(hits, format);
         }
         HitsCommand::Show { id } => {
-            return show(database.hit(&id).await?.context(UNKNOWN)?, format);
+            return show(root, &database, database.hit(&id).await?.context(UNKNOWN)?, format).await;
         }
         HitsCommand::Erase { id } => {
             database.log_act(wall_clock(), ACTOR, "erase a hit", &id.to_string()).await?;
@@ -90,7 +93,7 @@ pub async fn run(root: &Path, command: HitsCommand, format: Format) -> Result<()
         "the hit is {} already: `tributary screening-hits reopen` takes that back",
         hit.state.as_str()
     );
-    show(hit, format)
+    show(root, &database, hit, format).await
 }
 
 pub(super) fn print(hits: Vec<Hit>, format: Format) -> Result<()> {
@@ -98,8 +101,16 @@ pub(super) fn print(hits: Vec<Hit>, format: Format) -> Result<()> {
     output::print(format, &rows, &Vec::from_iter(hits.into_iter().map(ScreeningHit::from)))
 }
 
-fn show(hit: Hit, format: Format) -> Result<()> {
-    output::print(format, &rows(std::slice::from_ref(&hit)), &ScreeningHit::from(hit.clone()))?;
+async fn show(root: &Path, database: &Database, hit: Hit, format: Format) -> Result<()> {
+    let mut effects = HitEffects::read(database, &hit).await?;
+    if let Some(effects) = effects.as_mut().filter(|it| it.account.is_some()) {
+        let asked = async { anyhow::Ok(effects.ask_ledger(&connect(root).await?).await?) };
+        if let Err(error) = Box::pin(asked).await {
+            tell(&format!("warning: the account is not read: {error:#}"));
+        }
+    }
+    let document = ScreeningHit::with_effects(hit.clone(), effects.clone());
+    output::print(format, &rows(std::slice::from_ref(&hit)), &document)?;
     if format != Format::Table {
         return Ok(());
     }
@@ -111,6 +122,12 @@ fn show(hit: Hit, format: Format) -> Result<()> {
         listed.main_name,
         listed.remarks
     )?;
+    if let Some(effects) = effects {
+        print_line!("{}", effects.sentences().join("\n"))?;
+        for it in effects.escrows {
+            print_line!("  {}: {} to {}, until {}", it.id, it.money, it.payee, it.until)?;
+        }
+    }
     let Some(it) = hit.decision else { return Ok(()) };
     print_line!("Decided at {} by {}: {}", iso(it.time), it.by, it.reason.as_str())
 }

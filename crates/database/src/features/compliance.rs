@@ -1,4 +1,6 @@
 //! Policies, legal orders, sanctions screening and AML alerts.
 
 pub mod alerts;
+pub mod editions;
 pub mod screening;
+pub mod stops;

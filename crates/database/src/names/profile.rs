@@ -88,7 +88,7 @@ impl ProfileKey {
     }
 
     /// The customer and the merchant of this name.
-    pub(crate) fn namesakes(self) -> [Self; 2] {
+    pub fn namesakes(self) -> [Self; 2] {
         [AccountClass::User, AccountClass::Hf].map(|class| Self::with_class(class, self.0))
     }
 
@@ -111,7 +111,7 @@ impl Profile {
     }
 
     /// Whether the step from `old` to this profile has removed a name.
-    pub(super) fn erases_name_of(&self, old: &Self) -> bool {
+    pub(crate) fn erases_name_of(&self, old: &Self) -> bool {
         self.erased > old.erased || old.display_name.is_some() && self.display_name.is_none()
     }
 

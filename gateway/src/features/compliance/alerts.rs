@@ -5,9 +5,7 @@ use std::str::FromStr;
 
 use serde::Serialize;
 use tributary_alerts::{Alert, Pattern};
-use tributary_client::{
-    AccountId, AccountStatus, Amount, AssetCode, InvalidCursor, PaymentId, status_change,
-};
+use tributary_client::{AccountId, AccountStatus, Amount, AssetCode, InvalidCursor, PaymentId};
 use tributary_database::alerts::{AlertRange, AlertRow};
 use tributary_database::{Database, Decision, Error, Reason};
 use tributary_reports::times::iso;
@@ -154,10 +152,7 @@ impl Caller {
         let stored = self.alert(id).await?;
         if blocks && !stored.has_blocked {
             self.may_block()?;
-            self.client()
-                .admin()
-                .apply(status_change(stored.alert.account, AccountStatus::Frozen))
-                .await?;
+            self.apply_status(stored.alert.account, AccountStatus::Frozen).await?;
         }
         self.api.database.close_alert(id, blocks, &self.decision(reason)).await?;
         self.alert(id).await

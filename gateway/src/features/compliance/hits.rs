@@ -7,6 +7,7 @@ use tributary_reports::times::iso;
 use utoipa::ToSchema;
 
 use super::ShownDecision;
+use super::screening::effects::HitEffects;
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::problem::Problem;
@@ -35,6 +36,10 @@ pub struct ScreeningHit {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     decision: Option<ShownDecision>,
+    /// Only when a single hit of live screening is read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    effects: Option<HitEffects>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -74,7 +79,15 @@ impl From<Hit> for ScreeningHit {
             listed: ListedParty { entry, name, main_name, kind, programs, remarks },
             found: iso(hit.found),
             decision: hit.decision.map(Into::into),
+            effects: None,
         }
+    }
+}
+
+impl ScreeningHit {
+    #[must_use]
+    pub fn with_effects(hit: Hit, effects: Option<HitEffects>) -> Self {
+        Self { effects, ..Self::from(hit) }
     }
 }
 
@@ -95,6 +108,19 @@ impl Caller {
         self.api.database.hit(id).await?.ok_or_else(no_such_hit)
     }
 
+    /// It also answers while the cluster does not.
+    pub async fn hit_effects(&self, hit: &Hit) -> Result<Option<HitEffects>, Problem> {
+        self.require(Scope::Compliance)?;
+        let (mut effects, client) =
+            (HitEffects::read(&self.api.database, hit).await?, self.client());
+        if let Some(effects) = &mut effects
+            && let Err(error) = Box::pin(effects.ask_ledger(&client)).await
+        {
+            tracing::warn!("a hit is shown without its escrows: {error}");
+        }
+        Ok(effects)
+    }
+
     /// A repetition changes nothing.
     pub async fn decide_hit(
         &self,
@@ -105,7 +131,12 @@ impl Caller {
         self.require(Scope::Compliance)?;
         let hit = self.api.database.decide_hit(id, state, &self.decision(reason)).await?;
         match hit.ok_or_else(no_such_hit)? {
-            hit if hit.state == state => Ok(hit),
+            hit if hit.state == state => {
+                if let Some(key) = hit.profile {
+                    self.api.try_to_settle(key).await;
+                }
+                Ok(hit)
+            }
             other => Err(Code::InvalidRequest
                 .because(format!("the hit is {} already: reopen it first", other.state.as_str()))
                 .at("state")),

@@ -1,9 +1,10 @@
 //! The hits of screening: their queue, the page of each, and the decisions.
 
 use axum::extract::Request;
-use maud::{Render as _, html};
+use maud::{Markup, Render as _, html};
 use tributary_database::screening::{Hit, HitState};
 use tributary_gateway::api_keys::Scope;
+use tributary_gateway::compliance::screening::effects::HitEffects;
 
 use super::{decision_facts, with_reason};
 use crate::act::Act;
@@ -35,16 +36,24 @@ pub async fn list(visit: Visit) -> Outcome {
             cell::text(&hit.id),
         ]);
     }
+    let screening = &visit.caller.api.screening;
+    let mut lists = Table::new("Lists", &["List", ">Entries", "Date"]);
+    for it in screening.lists() {
+        let date = cell::or_none(it.date, cell::date_time);
+        lists.push([cell::text(it.name), cell::number(it.entry_count as u64), date]);
+    }
     let empty = html! {
         "No hit is " (chosen.as_str()) ". "
         @if chosen == HitState::Open { (cell::command("tributary screen --customers --list sdn.csv --aliases alt.csv")) }
     };
     let content = html! {
         h1 { "Screening" }
-        p.lead { "These names resemble an entry of the sanctions list. A hit blocks nothing." }
+        p.lead { "These names resemble an entry of a sanctions list. Only the hits of live screening stop an account or a transfer." }
+        @for warning in screening.warnings() { p.notice { (warning) } }
         (frame::tabs("/app/screening", &TABS, TABS[chosen as usize].1))
         (table.or(empty))
         @if let Some(last) = hits.get(PAGE_ROWS - 1) { p.more { a href=(visit.with("after", &last.id)) { "Older hits" } } }
+        @if !lists.is_empty() { h2 { "Lists of live screening" } (lists.or("")) }
     };
     Page { title: "Screening", part: Part::Screening, live: Live::Slowly, csv: Some(&table) }
         .show(&visit, &content)
@@ -52,6 +61,7 @@ pub async fn list(visit: Visit) -> Outcome {
 
 pub async fn one(visit: Visit) -> Outcome {
     let hit = visit.caller.hit(&visit.segment("hit")?).await?;
+    let effects = visit.caller.hit_effects(&hit).await?;
     let mut facts = vec![
         ("State", state(&hit).render()),
         ("Customer", customer(&visit, &hit).render()),
@@ -74,6 +84,7 @@ pub async fn one(visit: Visit) -> Outcome {
         h1 { (name(&hit)) " resembles " bdi { (listed.name) } }
         (frame::facts(&facts))
         p.actions { @for (step, title) in steps { a.button href={ (url(&hit)) "/" (step) } { (title) } } }
+        (stopped(effects.as_ref()))
         h2 { "The list’s entry" }
         (frame::facts(&entry))
         p.prose { (listed.remarks) }
@@ -85,7 +96,11 @@ pub async fn one(visit: Visit) -> Outcome {
 pub async fn decide(visit: Visit, request: Request) -> Outcome {
     let (hit, state) =
         (visit.caller.hit(&visit.segment("hit")?).await?, visit.segment::<HitState>("state")?);
+    let effects = visit.caller.hit_effects(&hit).await?;
     let (title, verb, effect) = match state {
+        HitState::Confirmed if effects.is_some() => {
+            ("Confirm the hit", "is", "Transfers that wait for it are rejected.")
+        }
         HitState::Confirmed => ("Confirm the hit", "is", "This does not block the account."),
         HitState::Dismissed => (
             "Dismiss the hit",
@@ -97,7 +112,7 @@ pub async fn decide(visit: Visit, request: Request) -> Outcome {
     let act = Act {
         part: Part::Screening,
         title: title.to_owned(),
-        effect: html! { p { (name(&hit)) " " (verb) " " bdi { (hit.listed.main_name) } ". " (effect) } },
+        effect: html! { p { (name(&hit)) " " (verb) " " bdi { (hit.listed.main_name) } ". " (effect) } (stopped(effects.as_ref())) },
         back: url(&hit),
         action: state.action().to_owned(),
         subject: hit.id.to_string(),
@@ -105,6 +120,23 @@ pub async fn decide(visit: Visit, request: Request) -> Outcome {
     let (caller, id) = (&visit.caller, &hit.id);
     let decide = |reason| async move { caller.decide_hit(id, state, &reason).await.map(drop) };
     with_reason(&visit, request, act, decide).await
+}
+
+fn stopped(effects: Option<&HitEffects>) -> Markup {
+    let Some(effects) = effects else { return html! {} };
+    let mut table = Table::new("Open escrows", &["Escrow", "Payee", ">Remaining", "Until"]);
+    for it in &effects.escrows {
+        table.push([
+            cell::id(it.id),
+            cell::id(it.payee),
+            cell::money(&it.money),
+            cell::text(&it.until),
+        ]);
+    }
+    html! {
+        p.prose { (effects.sentences().join(" ")) }
+        @if !table.is_empty() { (table.or("")) }
+    }
 }
 
 fn customer(visit: &Visit, hit: &Hit) -> Cell {

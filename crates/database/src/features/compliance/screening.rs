@@ -10,7 +10,7 @@ use crate::names::ProfileKey;
 use crate::sql::{Json, Row, Sql, sql};
 use crate::{Database, Decision, Error, Result};
 
-const HITS_PER_STATEMENT: usize = 500;
+pub(super) const HITS_PER_STATEMENT: usize = 500;
 const ID_PREFIX: &str = "hit_";
 const ID_DIGITS: usize = 24;
 const SELECT: &str = "SELECT id, account, customer, name, listed, score, found, state, decided, \
@@ -62,9 +62,7 @@ impl Database {
     pub async fn add_hits(&self, hits: &[Hit]) -> Result<Vec<Hit>> {
         let mut stored = Vec::new();
         for hits in hits.chunks(HITS_PER_STATEMENT) {
-            let insert =
-                sql!("INSERT INTO screening_hits VALUES").and_list(hits.iter().map(values));
-            self.execute(insert.and(sql!("ON CONFLICT DO NOTHING"))).await?;
+            self.execute(insert_hits(hits.iter())).await?;
             let ids = hits.iter().map(|it| sql!("?", it.id.0));
             let select = sql!(SELECT).and(sql!("WHERE id IN (")).and_list(ids).and(sql!(")"));
             stored.extend(self.read_hits(select).await?);
@@ -199,6 +197,11 @@ impl FromStr for HitState {
             .find(|it| it.as_str() == text);
         found.ok_or("the states are open, confirmed and dismissed")
     }
+}
+
+pub(super) fn insert_hits<'a>(hits: impl Iterator<Item = &'a Hit>) -> Sql {
+    let insert = sql!("INSERT INTO screening_hits VALUES").and_list(hits.map(values));
+    insert.and(sql!("ON CONFLICT DO NOTHING"))
 }
 
 fn values(hit: &Hit) -> Sql {

@@ -60,7 +60,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
 
 /// List the hits of screening
 ///
-/// Newest first. `tributary screen` queues them. Scope `compliance`.
+/// Newest first. `tributary screen` and live screening queue them. Scope `compliance`.
 #[utoipa::path(get, path = "/v1/screening-hits", tag = "compliance", params(HitQuery), responses(
     (status = 200, body = ScreeningHitList, description = "One page."),
 ))]
@@ -86,12 +86,15 @@ async fn get_screening_hit(
     Segment(id): Segment<HitId>,
     _: Query<Nothing>,
 ) -> Result<Json<ScreeningHit>, Problem> {
-    Ok(Json(caller.hit(&id).await?.into()))
+    let hit = caller.hit(&id).await?;
+    let effects = caller.hit_effects(&hit).await?;
+    Ok(Json(ScreeningHit::with_effects(hit, effects)))
 }
 
 /// Confirm, dismiss or reopen a hit
 ///
-/// It blocks no account, and is safe to repeat. Scope `compliance`.
+/// A hit of live screening stops its account or transfer unless it is dismissed. Other hits stop
+/// nothing. It is safe to repeat. Scope `compliance`.
 #[utoipa::path(post, path = "/v1/screening-hits/{id}/decisions", tag = "compliance", params(("id" = String, Path, pattern = "^hit_[0-9a-f]{24}$")), request_body = NewHitDecision, responses(
     (status = 201, body = ScreeningHit, description = "The hit has this state."),
 ))]

@@ -1,0 +1,82 @@
+//! What a gateway knows of live screening: its own lists, and the editions of the other gateways.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+
+use tributary_client::wall_clock;
+use tributary_database::Database;
+
+use super::lists::{ListFiles, ListState, Loaded};
+use crate::settings::ScreeningSettings;
+
+/// An edition is in use for this long after a gateway has announced it.
+const IN_USE_MS: i64 = 30_000;
+const RETIRED_AFTER_MS: i64 = 600_000;
+
+#[derive(Default)]
+pub struct Screening {
+    pub(super) files: Option<Arc<ListFiles>>,
+    /// Whether a heartbeat has set the fields below.
+    pub(super) is_known: AtomicBool,
+    pub(super) has_editions: AtomicBool,
+    pub(super) editions_in_use: AtomicUsize,
+    /// Another gateway has newer lists.
+    pub(super) is_behind: AtomicBool,
+}
+
+impl Screening {
+    pub(crate) async fn open(settings: Option<ScreeningSettings>) -> anyhow::Result<Self> {
+        let Some(settings) = settings else { return Ok(Self::default()) };
+        let files = tokio::task::spawn_blocking(move || ListFiles::open(settings)).await??;
+        Ok(Self { files: Some(Arc::new(files)), ..Self::default() })
+    }
+
+    /// Empty without `[screening]`.
+    pub fn lists(&self) -> Vec<ListState> {
+        self.files.iter().flat_map(|it| it.states(wall_clock())).collect()
+    }
+
+    /// Sentences for the log and for the officer.
+    pub fn warnings(&self) -> Vec<String> {
+        let stale = self.lists().into_iter().filter(|it| it.is_stale);
+        let mut all =
+            Vec::from_iter(stale.map(|it| format!("The sanctions list {} is stale.", it.name)));
+        if let Some(reason) = self.files.as_ref().and_then(|it| it.failure()) {
+            all.push(format!("The earlier sanctions lists stay in use: {reason}."));
+        }
+        if self.editions_in_use.load(Relaxed) > 1 {
+            all.push(
+                "Lists or settings of screening have just changed, or differ between gateways."
+                    .to_owned(),
+            );
+        }
+        all
+    }
+
+    pub(super) fn loaded(&self) -> Option<Arc<Loaded>> {
+        self.files.as_ref().map(|it| it.loaded())
+    }
+
+    /// Announces this gateway's edition, and learns of the others. Without lists it is one read.
+    pub(crate) async fn heartbeat(&self, database: &Database) -> tributary_database::Result<()> {
+        let loaded = self.loaded();
+        if let Some(own) = &loaded {
+            database.announce_edition(&own.digest, own.published).await?;
+        }
+        let all = database.editions().await?;
+        let in_use = Vec::from_iter(all.iter().filter(|it| it.idle_ms < IN_USE_MS));
+        let own = loaded.and_then(|own| all.iter().find(|it| it.digest == own.digest));
+        let is_behind = own.is_some_and(|own| in_use.iter().any(|it| it.published > own.published));
+        self.is_behind.store(is_behind, Relaxed);
+        self.editions_in_use.store(in_use.len(), Relaxed);
+        self.has_editions.store(!all.is_empty(), Relaxed);
+        self.is_known.store(true, Relaxed);
+        for edition in &all {
+            if edition.idle_ms > RETIRED_AFTER_MS {
+                database.retire_edition(&edition.digest).await?;
+            }
+        }
+        Ok(())
+    }
+}
