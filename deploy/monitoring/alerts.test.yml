@@ -685,3 +685,20 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryBackupStopped",alertstate="firing"})
         eval_time: 8m
         exp_samples: [{labels: '{backup="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_screening_stale_lists{instance="ill"}', values: "1x20"}
+      - {series: 'tributary_gateway_screening_reload_failed{instance="ill"}', values: "0x20"}
+      - {series: 'tributary_gateway_screening_editions{instance="well"}', values: "1x17 2x2"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributarySanctionsListStale",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_screening_failures_total{instance="ill"}', values: "0+1x20"}
+      - {series: 'tributary_gateway_screening_backlog{instance="well"}', values: "1x20"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryScreeningDelayed",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]

@@ -375,6 +375,24 @@ groups:
         annotations:
           summary: "The gateway {{ $labels.instance }} cannot use its database."
           description: "Payments with texts fail, and API keys are accepted only for a set time. Its log has the reason."
+      - alert: TributarySanctionsListStale
+        expr: >-
+          tributary_gateway_screening_stale_lists + tributary_gateway_screening_reload_failed > 0
+          or tributary_gateway_screening_editions > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} may screen with old sanctions lists."
+          description: "A list is stale, new files were refused, or the gateways have different lists. Its log has the reason."
+      - alert: TributaryScreeningDelayed
+        expr: >-
+          increase(tributary_gateway_screening_failures_total[5m]) > 0
+          or (min_over_time(tributary_gateway_screening_backlog[2h]) > 0 and tributary_gateway_screening_backlog offset 2h)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Live screening at the gateway {{ $labels.instance }} fails or is behind."
+          description: "Listed parties may not be frozen yet, and cleared ones not reopened. Its log has the reason for failures."
       - alert: TributaryApiKeysStale
         expr: >-
           tributary_gateway_api_keys_age_seconds > 30

@@ -17,6 +17,7 @@ mod input;
 mod iso20022;
 mod keys;
 mod legs;
+mod live_screening;
 mod marketplace;
 mod money;
 mod observer;

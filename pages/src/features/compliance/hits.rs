@@ -49,7 +49,7 @@ pub async fn list(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Screening" }
         p.lead { "These names resemble an entry of a sanctions list. Only the hits of live screening stop an account or a transfer." }
-        @for warning in screening.warnings() { p.notice { (warning) } }
+        @for warning in screening.warnings() { p.prose { strong { (warning) } } }
         (frame::tabs("/app/screening", &TABS, TABS[chosen as usize].1))
         (table.or(empty))
         @if let Some(last) = hits.get(PAGE_ROWS - 1) { p.more { a href=(visit.with("after", &last.id)) { "Older hits" } } }
