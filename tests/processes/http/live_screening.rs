@@ -33,7 +33,7 @@ fn a_hit_freezes_until_it_is_dismissed_and_other_freezes_stay() {
         api.post(path, "", &new).is(201, &json!({"status": "frozen"})).field("id")
     };
     let id = open("/v1/customers", "c1").parse().unwrap();
-    api.send("POST", "/v1/customers/c1/reopen", &[], "").has_problem(422, "wrong_state");
+    api.send("POST", "/v1/customers/c1/unfreeze", &[], "").has_problem(422, "wrong_state");
     api.send("DELETE", "/v1/customers/c1/payment-texts", &[], "").has_problem(422, "wrong_state");
     for command in ["accounts close c1", "accounts erase c1", "names erase c1"] {
         cluster.says(command, 1, &["compliance officer"]);

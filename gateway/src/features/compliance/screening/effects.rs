@@ -75,7 +75,7 @@ impl HitEffects {
     /// Adds the status and the escrows. After an error, `escrows_missing` stays set.
     pub async fn ask_ledger(&mut self, client: &Client) -> Result<(), AskError> {
         let Some(id) = self.account else { return Ok(()) };
-        self.account_status = status_of(client, id).await?.map(word);
+        self.account_status = status_of(client, id).await?.map(|it| word(it.0));
         if id.class() != AccountClass::User {
             return Ok(());
         }

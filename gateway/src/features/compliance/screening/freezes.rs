@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use tributary_client::AccountStatus::{Closed, Frozen, Open};
 use tributary_client::{
     AccountClass, AccountId, AccountStatus, AskError, Client, Operation, OperationError,
-    OutcomeCode, ResolveError, new_payment_id, status_change, wall_clock,
+    ResolveError, TimeMs, new_payment_id, status_change, wall_clock,
 };
 use tributary_database::names::ProfileKey;
 use tributary_database::stops::FrozenBy::{Nobody, Others, Screening};
@@ -83,15 +83,23 @@ impl<'a> Freezer<'a> {
     /// Returns the status afterwards. It is `None` if the account never had a stop, or does not exist.
     pub(super) fn settle(self, key: ProfileKey) -> BoxFuture<'a, Result<Option<AccountStatus>>> {
         Box::pin(async move {
+            let window_ms = self.client.genesis().parameters.id_window_back_ms;
             for _ in 0..STEPS_MAX {
                 let Some(row) = self.database.freeze_of(key).await? else { return Ok(None) };
                 let Some(id) = self.id_of(&row).await? else { return Ok(None) };
+                let Some((status, now)) = status_of(self.client, id).await? else {
+                    return Ok(None);
+                };
                 if let Some(operation) = row.operation {
+                    // It cannot execute any more, and the next step sees whether it has.
+                    if now > operation.time().plus_ms(window_ms) {
+                        self.database.replace_freeze(&Freeze { operation: None, ..row }).await?;
+                        continue;
+                    }
                     let change = status_change(id, if row.opens { Open } else { Frozen });
                     self.finish(row, id, Operation { id: operation, ..change }).await?;
                     continue;
                 }
-                let Some(status) = status_of(self.client, id).await? else { return Ok(None) };
                 let (owner, wanted) = next_step(row.is_stopped, row.owner, status, self.reopens);
                 if (owner, wanted) == (row.owner, status) {
                     return Ok(Some(status));
@@ -119,10 +127,9 @@ impl<'a> Freezer<'a> {
                 }
                 Ok(())
             }
-            Err(error @ OperationError::Refused { code, .. }) => {
+            Err(error @ OperationError::Refused { .. }) => {
                 self.database.replace_freeze(&ended).await?;
-                // The next step sees whether an expired one had executed.
-                if code == OutcomeCode::Expired { Ok(()) } else { Err(error.into()) }
+                Err(error.into())
             }
             Err(error) => Err(error.into()),
         }
@@ -149,14 +156,14 @@ impl<'a> Freezer<'a> {
     }
 }
 
-/// Without regulators' blocks, which screening leaves alone.
+/// With the chain's time, and without regulators' blocks, which screening leaves alone.
 pub(super) async fn status_of(
     client: &Client,
     id: AccountId,
-) -> Result<Option<AccountStatus>, AskError> {
+) -> Result<Option<(AccountStatus, TimeMs)>, AskError> {
     Ok(match id.class() {
-        AccountClass::Hf => client.settled_merchant(id).await?.map(|it| it.value.status),
-        _ => client.account(id).await?.map(|it| it.value.status),
+        AccountClass::Hf => client.settled_merchant(id).await?.map(|it| (it.value.status, it.time)),
+        _ => client.account(id).await?.map(|it| (it.value.status, it.time)),
     })
 }
 
