@@ -10,7 +10,8 @@ CREATE TABLE iso_names (
 );
 CREATE INDEX iso_names_by_time ON iso_names (received);
 
--- It has a row until the orders from before this migration have their names.
+-- Row 1 stays until the orders from before this migration have their names. Row 0 exists only inside
+-- the transaction of a backup or move, which must take every order.
 CREATE TABLE iso_naming (id BIGINT PRIMARY KEY, named_through TEXT NOT NULL);
 
 -- Release 0.3 knows no names. So the database claims each transfer's `TxId`, as `claim_iso_name` does, and
@@ -31,6 +32,7 @@ BEGIN
     SELECT RAISE(ABORT, 'this TxId has a derived UETR: resend it to an upgraded gateway') -- only SQLite
     PERFORM 1 -- only PostgreSQL
     FROM iso_names WHERE sender = -1 AND is_derived = 1 AND uetr <> NEW.id
+    AND NOT EXISTS (SELECT 1 FROM iso_naming WHERE id = 0)
     AND name = 'sent ' || json_extract(NEW.content, '$.original.transaction_id'); -- only SQLite
     AND name = 'sent ' || (NEW.content::json #>> '{original,transaction_id}'); -- only PostgreSQL
     IF FOUND THEN -- only PostgreSQL

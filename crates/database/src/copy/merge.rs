@@ -11,6 +11,7 @@ pub(super) const LEFT_OUT: [&str; 2] = ["database_owner", "webhook_copies"];
 pub(super) const REPLACES: &[(&str, &str)] = &[
     ("alerts", "(excluded.is_closed, excluded.has_blocked) > (kept.is_closed, kept.has_blocked)"),
     ("api_keys", "excluded.revoked IS NOT NULL AND kept.revoked IS NULL"),
+    ("iso_names", "excluded.is_derived > kept.is_derived"),
     ("people", "excluded.removed IS NOT NULL AND kept.removed IS NULL"),
     ("profiles", "(excluded.erased, excluded.origin) > (kept.erased, kept.origin)"),
     ("payment_texts", "excluded.is_erased > kept.is_erased"),

@@ -78,12 +78,20 @@ impl Table {
         let select = AssertSqlSafe(format!("SELECT {columns} FROM {table}"));
         let mut chunks = source.fetch(sqlx::query(select)).try_chunks(ROWS_PER_STATEMENT);
         let mut copied = Copied { table: self.name.clone(), rows: 0, taken: 0 };
+        // Its trigger refuses a second order for a `TxId`, but these may be paid already.
+        let is_guarded = self.name == "iso_orders";
+        if is_guarded {
+            step(target, sql!("INSERT INTO iso_naming VALUES (0, '')")).await?;
+        }
         while let Some(rows) = within(STEP_TIME_MAX, chunks.try_next()).await?.map_err(|it| it.1)? {
             copied.rows += rows.len() as u64;
             let rows: Result<Vec<_>> = rows.into_iter().map(|it| self.values(&Row(it))).collect();
             let insert = Sql::of_schema(format!("INSERT INTO {table} AS kept ({columns}) VALUES"));
             copied.taken +=
                 step(target, insert.and_list(rows?).and(self.on_conflict())).await?.changed;
+        }
+        if is_guarded {
+            step(target, sql!("DELETE FROM iso_naming WHERE id = 0")).await?;
         }
         Ok(copied)
     }

@@ -1,8 +1,8 @@
 //! Orders of ISO 20022, their inbox, and the misses of checks.
 
 use futures_util::future::join;
-use tributary_database::Database;
 use tributary_database::iso20022::{InboxRow, Name, NameRow, OrderRow};
+use tributary_database::{Database, Location};
 use tributary_types::{AccountId, AssetId, ChainId, InstitutionId, PaymentId, TimeMs};
 
 const TIME: TimeMs = TimeMs::new(1_000);
@@ -86,6 +86,21 @@ fn a_txid_with_a_derived_uetr_gets_no_second_order_from_any_release() {
         let error = db.bind_iso_order(&transfer("u", "t1")).await.unwrap_err();
         assert!(error.to_string().contains("derived UETR"), "{error}");
         db.bind_iso_order(&transfer("d", "t1")).await.unwrap();
+
+        // Another database has used two TxIds in the opposite way. No copy refuses an order.
+        let directory = tempfile::tempdir().unwrap();
+        if db.is_postgres() {
+            let other = Database::at(Location::new(directory.path(), None).unwrap());
+            other.bind_iso_order(&transfer("w", "t1")).await.unwrap();
+            other.claim_iso_name(Name::Sent("t3"), &row("e", true)).await.unwrap();
+            db.bind_iso_order(&transfer("x", "t3")).await.unwrap();
+            other.merge_into(&db).await.unwrap();
+            assert!(db.iso_order("w").await.unwrap().is_some());
+            for id in ["t1", "t3"] {
+                db.bind_iso_order(&transfer("y", id)).await.unwrap_err();
+            }
+        }
+        db.back_up(&directory.path().join("backup")).await.unwrap();
 
         // Release 0.3 binds without a claim.
         db.bind_iso_order(&transfer("u", "t2")).await.unwrap();
