@@ -6,8 +6,10 @@
 //!
 //! `intake` checks an order, and `identity` binds its id in the database. `payment_orders` takes it as far as it
 //! can, any number of times, and `upkeep` does that for pending ones. `cases` passes on what moves no money.
-//! `uetrs` finds the UETR where a message has none. The ledger alone tells what is paid.
+//! `uetrs` finds the UETR where a message has none. `stops` screens own orders, and `approvals` those of other
+//! institutions. The ledger alone tells what is paid.
 
+pub mod approvals;
 pub mod arrivals;
 pub mod cases;
 mod identity;
@@ -15,6 +17,7 @@ pub mod intake;
 mod payment_orders;
 mod requests;
 pub(crate) mod routes;
+mod stops;
 mod uetrs;
 pub mod upkeep;
 

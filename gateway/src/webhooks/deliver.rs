@@ -28,7 +28,7 @@ const PAGE_AGE_MAX: Duration = Duration::from_secs(60);
 const READS_WITHOUT_TEXTS_MAX: u32 = 5;
 
 struct Deliverer<'a> {
-    api: &'a Api,
+    api: &'a Arc<Api>,
     webhooks: &'a Webhooks,
     id: &'a str,
     claim: &'a mut Claim,
@@ -54,7 +54,7 @@ pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>, id: String) {
         let delivered = match claim.take_progress().await {
             Ok(None) => break,
             Ok(Some(progress)) => {
-                let (api, webhooks, id, claim) = (&*api, &*webhooks, &*id, &mut claim);
+                let (api, webhooks, id, claim) = (&api, &*webhooks, &*id, &mut claim);
                 let (confirmed, saved) = (Instant::now(), Instant::now());
                 Deliverer { api, webhooks, id, claim, progress, confirmed, saved, misses: 0 }
                     .run()

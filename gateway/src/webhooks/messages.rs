@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use anyhow::Result;
 use tokio::task::JoinSet;
-use tokio::time::interval;
-use tributary_client::messages::{Incoming, Reply, Topic};
+use tokio::time::{interval, timeout};
+use tributary_client::messages::{APPROVAL_TOPIC, Incoming, Reply, Topic};
 use tributary_client::{Hash, wall_clock};
 use tributary_reports::times::iso;
 
@@ -15,6 +15,7 @@ use super::model::{Definition, Delivery, Progress};
 use super::sender::Sender;
 use super::{Webhooks, blocking};
 use crate::api::Api;
+use crate::features::iso20022::approvals;
 use crate::features::messages::MessageEvent;
 use crate::limits::WEBHOOK_LOOK_INTERVAL;
 
@@ -26,7 +27,7 @@ const TOO_MANY_REQUESTS: u16 = 429;
 ///
 /// The log of deliveries gets one failure in each [`WEBHOOK_LOOK_INTERVAL`], so that no sender can flood the store.
 pub async fn answer(
-    api: &Api,
+    api: &Arc<Api>,
     webhooks: &Webhooks,
     claim: &mut Claim,
     (webhook, topics): (Definition, &[Topic]),
@@ -41,13 +42,18 @@ pub async fn answer(
             incoming = subscription.next(), if under_way.len() < AT_ONCE_MAX => {
                 let (sender, cluster) = (Arc::clone(&webhooks.sender), *api.client.cluster());
                 let (places, webhook) = (Arc::clone(&webhooks.messages), Arc::clone(&webhook));
+                let api = Arc::clone(api);
                 under_way.spawn(async move {
-                    let _place = places.acquire().await?;
-                    post(sender, webhook, cluster, incoming).await
+                    let incoming = screened(&api, incoming).await?;
+                    Some(match places.acquire().await {
+                        Ok(_place) => post(sender, webhook, cluster, incoming).await,
+                        Err(closed) => Err(closed.into()),
+                    })
                 });
             }
             Some(done) = under_way.join_next() => {
-                let failure = done??;
+                let Some(posted): Option<Result<Option<Delivery>>> = done? else { continue };
+                let failure = posted?;
                 progress.failures = if failure.is_some() { progress.failures.saturating_add(1) } else { 0 };
                 last_failure = failure.or(last_failure);
             }
@@ -63,7 +69,23 @@ pub async fn answer(
         }
     }
     drop(subscription);
-    under_way.join_all().await.into_iter().try_for_each(|it| it.map(drop))
+    under_way.join_all().await.into_iter().flatten().try_for_each(|it| it.map(drop))
+}
+
+/// Returns the message, unless it asks to approve a transfer that screening refuses or stops.
+async fn screened(api: &Api, incoming: Incoming) -> Option<Incoming> {
+    if incoming.message().topic.as_str() != APPROVAL_TOPIC || !api.screens() {
+        return Some(incoming);
+    }
+    let found = timeout(incoming.time_left(), approvals::objection(api, incoming.message())).await;
+    let error = match found {
+        Ok(Ok(None)) => return Some(incoming),
+        Ok(Ok(Some(refusal))) => incoming.answer(refusal).await.err()?.to_string(),
+        Ok(Err(problem)) => problem.0.detail,
+        Err(late) => late.to_string(),
+    };
+    tracing::debug!("a request for approval has got no reply: {error}");
+    None
 }
 
 /// Returns the attempt if it has brought no reply. Its sender then learns that the receiver has failed.

@@ -21,7 +21,7 @@ const OWN: i64 = -1;
 pub struct OrderRow {
     pub id: String,
     pub received: TimeMs,
-    /// What the gateway has made of the order, as JSON. It never changes.
+    /// What the gateway has made of the order, as JSON. Only the end of a stop changes it.
     pub content: String,
     /// The one that pays, if it exists.
     pub account: Option<AccountId>,
@@ -175,6 +175,30 @@ impl Database {
     pub async fn due_iso_orders(&self, now: TimeMs, limit: u32) -> Result<Vec<OrderRow>> {
         let query = Sql::new(ORDERS).and(sql!("WHERE due <= ? ORDER BY due LIMIT ?", now, limit));
         self.rows(query).await?.iter().map(read_order).collect()
+    }
+
+    /// In the order of their ids.
+    pub async fn iso_orders_due_at(
+        &self,
+        due: TimeMs,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<OrderRow>> {
+        let wanted = sql!("WHERE due = ? AND id > ? ORDER BY id LIMIT ?", due, after, limit);
+        self.rows(Sql::new(ORDERS).and(wanted)).await?.iter().map(read_order).collect()
+    }
+
+    /// Of the gateways that have read the `stopped` row, only the first changes it. An earlier rejection stays.
+    pub async fn end_iso_stop(
+        &self,
+        stopped: &OrderRow,
+        content: &str,
+        rejection: Option<&str>,
+        due: TimeMs,
+    ) -> Result<()> {
+        let update = "UPDATE iso_orders SET content = ?, rejection = COALESCE(rejection, ?), due = ? \
+                      WHERE id = ? AND due = ?";
+        self.execute(sql!(update, content, rejection, due, stopped.id, stopped.due)).await.map(drop)
     }
 
     /// `true` for only one of the gateways that have read this row.

@@ -9,6 +9,7 @@ use tributary_client::{
     fingerprint, wall_clock,
 };
 use tributary_database::iso20022::{InboxRow, Name};
+use tributary_database::names::ProfileKey;
 use tributary_reports::iso20022::{Document, Kind, Order, OrderDetails, Uetr};
 use tributary_reports::payees::is_called;
 use tributary_routing::routing_account;
@@ -17,6 +18,7 @@ use super::payment_orders::StoredOrder;
 use super::uetrs::name_row;
 use super::{AGE_MS_MAX, Notice, NoticedPayment, TAKES_MERCHANTS, hash_of, institution_of};
 use crate::api::Api;
+use crate::features::compliance::screening::transfers::{Screened, Transfer};
 use crate::features::messages::{refusal, reply};
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
@@ -72,6 +74,7 @@ async fn take(api: &Api, message: &Message) -> Result<(), Problem> {
         return Ok(());
     }
     check_room(api, &row, document.kind, earlier).await?;
+    screen(api, &row, &document).await?;
     let named = name_row(Some(sender), uetr);
     if let (Kind::Transfer, Some(id)) = (document.kind, &transaction_id) {
         api.database.claim_iso_name(Name::Arrived(id), &named).await?;
@@ -85,6 +88,18 @@ async fn take(api: &Api, message: &Message) -> Result<(), Problem> {
         api.database.add_remittance(id, payer, payee, &document.remittance()).await?;
     }
     Ok(api.database.add_to_iso_inbox(&row).await?)
+}
+
+/// The money is booked, so a hit freezes the account, and the message is still delivered.
+async fn screen(api: &Api, row: &InboxRow, document: &Document) -> Result<(), Problem> {
+    let Some(other) = row.payer.map(ProfileKey::of) else { return Ok(()) };
+    let names = document.party_names();
+    let transfer =
+        Transfer { uetr: &row.uetr, own: row.account, other, names: &names, has_arrived: true };
+    if Box::pin(api.screen_transfer(&transfer)).await? == Screened::NotHere {
+        return Err(Code::Unavailable.because("this gateway lacks the current sanctions lists"));
+    }
+    Ok(())
 }
 
 /// `earlier` has the messages of this kind and UETR.

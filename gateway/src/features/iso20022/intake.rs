@@ -16,7 +16,7 @@ use super::identity::{Candidates, duplicate, essence_of};
 use super::payment_orders::{Content, StoredOrder};
 use super::requests::{Plan, no_transfer};
 use super::uetrs::{self, Resolved};
-use super::{AGE_MS_MAX, arrival, hash_of, institution_of};
+use super::{AGE_MS_MAX, arrival, hash_of, institution_of, stops};
 use crate::access::api_keys::Scope;
 use crate::access::caller::Caller;
 use crate::accounts::Account;
@@ -44,6 +44,8 @@ struct Checked {
     resolved: Resolved,
     /// What [`check`] has returned. `None` if its `TxId` is ambiguous.
     to_bind: Option<(StoredOrder, Candidates)>,
+    /// From this time on, its message allows no payment.
+    ends: TimeMs,
 }
 
 /// No order is bound unless all are checked. If the database fails after that, the bound ones are paid later.
@@ -53,9 +55,16 @@ pub async fn take(
     document: &Document,
 ) -> Result<Vec<(Original, Status)>, Problem> {
     let (api, client, deadline) = (&caller.api, caller.client(), caller.deadline());
-    let checked = check_and_claim(caller, settings, document).await?;
+    let mut checked = check_and_claim(caller, settings, document).await?;
+    for Checked { to_bind, ends, .. } in &mut checked {
+        if let Some((new, ids)) = to_bind
+            && ids.is_new()
+        {
+            stops::screen_new(api, new, *ends).await?;
+        }
+    }
     let (mut bound, mut seen) = (Vec::with_capacity(checked.len()), BTreeSet::new());
-    for Checked { order, resolved, to_bind } in checked {
+    for Checked { order, resolved, to_bind, .. } in checked {
         let stored = match to_bind {
             Some((new, ids)) => ids.bind(api, &order, &new).await?,
             None => None,
@@ -127,8 +136,11 @@ async fn check_all(
         if let Some(fault) = fault.as_ref().filter(|_| ids.is_new()) {
             return Err(fault.clone().into());
         }
+        if ids.is_new() && caller.api.screens() {
+            stops::limited_names(&Document::read_forwarded(&order.forwarded)?)?;
+        }
         let to_bind = (!resolved.is_ambiguous).then_some((new, ids));
-        checked.push(Checked { order, resolved, to_bind });
+        checked.push(Checked { order, resolved, to_bind, ends: conditions.deadline(stops::NEVER) });
     }
     Ok(checked)
 }
@@ -168,6 +180,8 @@ async fn check(
         deadline: conditions.last_id_time(timeout, window_ms),
         submit_until: Some(conditions.deadline(timeout)),
         plan,
+        stop: None,
+        released: None,
     };
     let row = OrderRow {
         id,

@@ -20,7 +20,7 @@ use tributary_reports::iso20022::{
 use tributary_reports::payees::is_called;
 use tributary_routing::routing_account;
 
-use super::requests::Plan;
+use super::requests::{Plan, Stop};
 use super::{KEPT_MS, Notice, NoticedPayment, notify, probe};
 use crate::accounts::currency;
 use crate::api::Api;
@@ -48,11 +48,16 @@ pub struct Content {
     pub submit_until: Option<TimeMs>,
     /// `None` if it was rejected on arrival.
     pub plan: Option<Plan>,
+    /// With it, `plan` is stored as null, so that release 0.3 cannot pay the order.
+    pub stop: Option<Stop>,
+    /// When its stop has ended.
+    pub released: Option<TimeMs>,
 }
 
 impl Content {
     pub fn to_json(&self) -> String {
-        let json = serde_json::to_string(self).expect("no map has other keys than text");
+        let stored = Self { plan: self.plan.filter(|_| self.stop.is_none()), ..self.clone() };
+        let json = serde_json::to_string(&stored).expect("no map has other keys than text");
         let is_wrapped =
             self.plan.is_some_and(|it| it.account.is_merchant() && it.returned.is_none());
         if is_wrapped { format!("{MERCHANT_START}{json}}}") } else { json }
@@ -63,8 +68,9 @@ impl StoredOrder {
     pub fn of(row: OrderRow) -> Result<Self, Error> {
         let wrapped = row.content.strip_prefix(MERCHANT_START).and_then(|it| it.strip_suffix('}'));
         let content = serde_json::from_str(wrapped.unwrap_or(&row.content));
-        let content =
+        let mut content: Content =
             content.map_err(|error| Error::Damaged(format!("the order {}: {error}", row.id)))?;
+        content.plan = content.stop.map(|it| it.plan).or(content.plan);
         Ok(Self { row, content })
     }
 
@@ -209,6 +215,9 @@ impl StoredOrder {
                     api.database.iso_order(&self.row.id).await?.unwrap_or_else(|| self.row.clone());
             }
             return Ok(status);
+        }
+        if self.content.stop.is_some() && self.row.rejection.is_none() {
+            return Ok(Status::Pending("it waits for a review".to_owned()));
         }
         if let (Some(plan), None, None) = (self.content.plan, self.row.payee, &self.row.rejection) {
             let decision = self.find_payee(client, plan).await?;
@@ -366,7 +375,7 @@ impl StoredOrder {
     }
 
     /// `None` for a return, and once the document is erased.
-    fn parties(&self) -> Result<Option<Box<TransferParties>>, Problem> {
+    pub fn parties(&self) -> Result<Option<Box<TransferParties>>, Problem> {
         let Some(document) = &self.row.document else { return Ok(None) };
         Ok(match Document::read_forwarded(document)?.orders()?.pop().map(|it| it.details) {
             Some(OrderDetails::Transfer(parties)) => Some(parties),

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tributary_client::{
     AccountId, Amount, AssetId, Client, DocumentFingerprint, InstitutionId, LegChoice, LookupError,
-    NewReversal, PaymentDraft, PaymentId, PaymentKind, Refundable, Request, ReversalError,
+    NewReversal, PaymentDraft, PaymentId, PaymentKind, Refundable, Request, ReversalError, TimeMs,
 };
 
 use crate::problem::Problem;
@@ -20,6 +20,14 @@ pub struct Plan {
     pub fingerprint: DocumentFingerprint,
     /// For a return: the transfer that it gives back.
     pub returned: Option<PaymentId>,
+}
+
+/// The plan of an order that waits for screening.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct Stop {
+    pub plan: Plan,
+    /// From this time on, the order's message allows no payment.
+    pub ends: TimeMs,
 }
 
 impl Plan {

@@ -10,7 +10,7 @@ use tributary_database::iso20022::{InboxRow, OrderRow};
 use tributary_reports::iso20022::{Kind, Status, status_report};
 
 use super::payment_orders::StoredOrder;
-use super::{AGE_MS_MAX, KEPT_MS, hash_of, uetrs};
+use super::{AGE_MS_MAX, KEPT_MS, hash_of, stops, uetrs};
 use crate::api::Api;
 use crate::limits::WAIT_DEFAULT;
 use crate::problem::Problem;
@@ -19,13 +19,14 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 const COUNT_INTERVAL: Duration = Duration::from_secs(10);
 const ORDERS_PER_LOOK_MAX: u32 = 1_024;
 const AT_ONCE_MAX: usize = 32;
-/// The pause after an attempt is a quarter of the order's age, within these bounds.
+/// The pause after an attempt is a quarter of the order's age, within these bounds. A review does not count.
 const PAUSE_MS: (u64, u64) = (1_000, 3_600_000);
 const COUNTED_MAX: u32 = 100_000;
 
 pub async fn run(api: Arc<Api>) {
-    if api.iso20022.is_some() {
-        tokio::join!(work(&api), count_and_remove(&api), name_orders(&api));
+    if let Some(settings) = &api.iso20022 {
+        let reviews = stops::run(&api, settings.timeout_ms());
+        tokio::join!(work(&api), count_and_remove(&api), name_orders(&api), reviews);
     } else {
         report_backlog([0, 0]);
     }
@@ -65,11 +66,14 @@ async fn advance(api: &Api, row: OrderRow) -> Result<(), Problem> {
     if age_ms > AGE_MS_MAX {
         return Ok(api.database.finish_iso_order(&row.id, None).await?);
     }
-    let due = now.plus_ms((age_ms / 4).clamp(PAUSE_MS.0, PAUSE_MS.1));
+    // A damaged row is postponed too.
+    let order = StoredOrder::of(row.clone());
+    let start = order.as_ref().ok().and_then(|it| it.content.released).unwrap_or(row.received);
+    let due = now.plus_ms((now.since_ms(start) / 4).clamp(PAUSE_MS.0, PAUSE_MS.1));
     if !api.database.postpone_iso_order(&row, due).await? {
         return Ok(());
     }
-    let (mut order, client) = (StoredOrder::of(row)?, api.client.with_deadline(WAIT_DEFAULT));
+    let (mut order, client) = (order?, api.client.with_deadline(WAIT_DEFAULT));
     let status = order.advance(api, &client).await;
     let Some(account) = order.row.account.filter(|_| !matches!(status, Status::Pending(_))) else {
         return Ok(());

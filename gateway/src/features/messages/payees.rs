@@ -70,7 +70,8 @@ pub async fn answer(api: &Api, message: &Message) -> Result<Reply, Problem> {
     };
     let check =
         if api.database.payee_misses(message.from, now).await? < settings.misses_per_hour_max {
-            compare(api, &question, settings.needs_approval).await?
+            let screens = api.iso20022.is_some() && api.screens();
+            compare(api, &question, settings.needs_approval || screens).await?
         } else {
             let reason = "too many checks of this institution have found no match in this hour";
             PayeeCheck::NotPossible { reason: reason.to_owned() }
@@ -128,7 +129,7 @@ async fn compare(
 }
 
 /// A frozen account counts as open, because a check must not reveal a freeze.
-async fn asset_unless_closed(
+pub async fn asset_unless_closed(
     client: &Client,
     account: AccountId,
 ) -> Result<Option<AssetId>, AskError> {

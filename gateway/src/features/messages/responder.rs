@@ -6,10 +6,12 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::time::{sleep, timeout};
-use tributary_client::messages::{Incoming, Message, PAYEE_TOPIC, Reply, Subscription, Topic};
+use tributary_client::messages::{
+    APPROVAL_TOPIC, Incoming, Message, PAYEE_TOPIC, Reply, Subscription, Topic,
+};
 
 use crate::api::Api;
-use crate::features::iso20022::{self, arrivals};
+use crate::features::iso20022::{self, approvals, arrivals};
 use crate::features::messages::payees;
 use crate::problem::Problem;
 
@@ -30,7 +32,12 @@ pub struct Responder {
 impl Responder {
     /// Those that the settings ask for.
     pub async fn all(api: &Api) -> Vec<Self> {
-        let topics: [(bool, &str, Answer); 2] = [
+        // An institution that asks for approvals, or answers checks itself, has its own subscriber.
+        let approves = api.screens()
+            && api.iso20022.is_some()
+            && api.payee_checks.is_some_and(|it| !it.needs_approval);
+        let topics: [(bool, &str, Answer); 3] = [
+            (approves, APPROVAL_TOPIC, |api, it| Box::pin(approvals::answer(api, it))),
             (api.payee_checks.is_some(), PAYEE_TOPIC, |api, it| Box::pin(payees::answer(api, it))),
             (api.iso20022.is_some(), iso20022::TOPIC, |api, it| {
                 Box::pin(arrivals::answer(api, it))
