@@ -4,6 +4,7 @@ mod merchants;
 mod messages;
 mod retries;
 mod samples;
+mod stops;
 mod uetrs;
 
 use std::fs;
@@ -159,6 +160,7 @@ fn a_transfer_is_checked_paid_once_recalled_and_returned() {
     uetrs::a_txid_pays_once_and_names_its_transfer(&cluster, &bravo);
     drop(bravo);
     retries::no_version_pays_twice(&cluster);
+    stops::a_hit_stops_a_transfer_until_it_is_decided(&cluster);
     cluster.says("books", 0, &[]);
 }
 

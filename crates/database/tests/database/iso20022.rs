@@ -26,6 +26,25 @@ fn order(id: &str, content: &str) -> OrderRow {
 }
 
 #[test]
+fn a_stop_ends_once_and_keeps_a_recall() {
+    crate::on_both(async |db: Database| {
+        let (rows, due) = (["a", "b"].map(|id| order(id, "stopped")), TIME.minus_ms(1));
+        for row in &rows {
+            db.bind_iso_order(row).await.unwrap();
+        }
+        assert_eq!(db.iso_orders_due_at(TIME, "a", 9).await.unwrap(), rows[1..]);
+        db.decide_iso_order("b", Err("recalled")).await.unwrap();
+        for (row, rejection) in rows.iter().zip([None, Some("recalled")]) {
+            db.end_iso_stop(row, "released", None, due).await.unwrap();
+            db.end_iso_stop(row, "late", Some("confirmed"), due).await.unwrap();
+            let ended = db.iso_order(&row.id).await.unwrap().unwrap();
+            assert_eq!((&*ended.content, ended.rejection.as_deref()), ("released", rejection));
+        }
+        assert_eq!(db.iso_orders_due_at(TIME, "", 9).await.unwrap(), []);
+    });
+}
+
+#[test]
 fn an_order_is_bound_once_decided_once_and_worked_on_by_one_gateway() {
     crate::on_both(async |db: Database| {
         let (one, other) =
