@@ -46,13 +46,17 @@ fn reported(bank: &Bank, number: u32) -> String {
 }
 
 pub fn a_hit_stops_a_transfer_until_it_is_decided(cluster: &Cluster) {
+    // Release 0.3 starts before the settings have `[screening]`.
+    let folder = scratch();
+    let old = Programs::released(THIRD, folder.path())
+        .map(|it| Bank::start(cluster, "alpha", ALPHA).second_gateway(&it));
     let (alpha, bravo) = (screening(cluster, "alpha", ALPHA), Bank::start(cluster, "bravo", BRAVO));
     alpha.open("customers", "uma", None, 1_000);
     bravo.open("customers", "liv", Some("Roberta Miller"), 0);
-    let (first, folder) = (order(900, 0), scratch());
+    let first = order(900, 0);
     assert_eq!([(); 2].map(|()| alpha.status_of(&first)), ["PDNG"; 2]);
-    if let Some(released) = Programs::released(THIRD, folder.path()) {
-        assert_eq!(alpha.second_gateway(&released).status_of(&first), "PDNG");
+    if let Some(old) = old {
+        assert_eq!(old.status_of(&first), "PDNG");
     }
     assert_eq!(alpha.status_of(&order(901, 0)), "PDNG");
     assert_eq!(all(&alpha.answer_to(&recall(901)), "Conf"), ["CNCL"]);
