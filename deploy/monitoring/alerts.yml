@@ -392,7 +392,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Live screening at the gateway {{ $labels.instance }} fails or is behind."
-          description: "Listed parties may not be frozen yet, and cleared ones not reopened. Its log has the reason for failures."
+          description: "Listed parties may not be frozen yet, cleared ones not reopened, and transfers may wait. Its log has the reason for failures."
       - alert: TributaryApiKeysStale
         expr: >-
           tributary_gateway_api_keys_age_seconds > 30

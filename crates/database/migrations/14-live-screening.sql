@@ -1,5 +1,8 @@
 -- Every `account` here is the key of a profile.
 
+-- Screening is on while this has its one row. Unlike an edition, it outlasts outages and restores.
+CREATE TABLE screening_switch (id BIGINT NOT NULL PRIMARY KEY);
+
 -- The lists and settings that a gateway screens with, and how far its pass over all profiles is.
 CREATE TABLE screening_editions (
     digest TEXT NOT NULL PRIMARY KEY,

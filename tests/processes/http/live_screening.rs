@@ -38,6 +38,7 @@ fn a_hit_freezes_until_it_is_dismissed_and_other_freezes_stay() {
     for command in ["accounts close c1", "accounts erase c1", "names erase c1"] {
         cluster.says(command, 1, &["compliance officer"]);
     }
+    cluster.says("screening-hits switch-off", 1, &["still has lists"]);
     another_process_reopens_it(&cluster, id);
     becomes(&api, "customers/c1", "frozen");
     assert_eq!(dismiss_all(&api, "customers", "c1"), ["frozen", "open"]);

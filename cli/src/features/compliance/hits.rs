@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::wall_clock;
 use tributary_database::Database;
+use tributary_database::editions::IN_USE_MS;
 use tributary_database::screening::{Hit, HitId, HitState};
 use tributary_gateway::compliance::hits::ScreeningHit;
 use tributary_gateway::compliance::screening::effects::HitEffects;
@@ -53,6 +54,8 @@ pub enum HitsCommand {
         /// The hit's id.
         id: HitId,
     },
+    /// End live screening, once no gateway has lists. Its hits stay in force.
+    SwitchOff,
 }
 
 #[derive(Debug, Args)]
@@ -80,6 +83,15 @@ pub async fn run(root: &Path, command: HitsCommand, format: Format) -> Result<()
             database.log_act(wall_clock(), ACTOR, "erase a hit", &id.to_string()).await?;
             ensure!(database.erase_hit(&id).await?, UNKNOWN);
             return print_line!("The name is erased from {id}.");
+        }
+        HitsCommand::SwitchOff => {
+            ensure!(
+                database.switch_screening_off().await?,
+                "a gateway still has lists: restart it without `[screening]` and --screen, and wait {} seconds",
+                IN_USE_MS / 1_000
+            );
+            database.log_act(wall_clock(), ACTOR, "switch off", "live screening").await?;
+            return print_line!("Live screening is off. Its hits stay in force.");
         }
         HitsCommand::Confirm(it) => (HitState::Confirmed, it),
         HitsCommand::Dismiss(it) => (HitState::Dismissed, it),

@@ -90,6 +90,12 @@ fn each_edition_gets_every_name_and_every_change() {
         db.retire_edition("b").await.unwrap();
         let left = db.editions().await.unwrap();
         assert_eq!((left.len(), left[0].published), (1, TimeMs::new(3)));
+
+        assert!(!db.switch_screening_off().await.unwrap());
+        db.retire_edition("a").await.unwrap();
+        assert!(db.is_screening_on().await.unwrap(), "an outage has switched it off");
+        assert!(db.switch_screening_off().await.unwrap());
+        assert!(!db.is_screening_on().await.unwrap());
     });
 }
 

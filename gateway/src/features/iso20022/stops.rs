@@ -133,6 +133,9 @@ async fn screen(
     plan: Plan,
     document: &str,
 ) -> Result<Screened, Problem> {
+    if api.screening.is_off() {
+        return Ok(Screened::Clear);
+    }
     let creditor = order.parties()?.and_then(|it| name_of_text(&it.creditor_account).ok());
     let other = match (order.row.payee, creditor) {
         (Some(payee), _) => ProfileKey::of(payee),

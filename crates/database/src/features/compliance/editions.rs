@@ -10,6 +10,8 @@ use crate::names::{Filter, Profile, ProfileKey};
 use crate::sql::{Row, sql};
 use crate::{Database, Result};
 
+/// An edition is in use for this long after a gateway has announced it.
+pub const IN_USE_MS: i64 = 30_000;
 /// Of the queue, and again of the pass.
 const BATCH_PROFILES: u16 = 1_000;
 const DELETED_AT_ONCE: u32 = 50_000;
@@ -47,8 +49,22 @@ impl Batch {
 }
 
 impl Database {
-    /// Says that a gateway uses this edition now.
+    pub async fn is_screening_on(&self) -> Result<bool> {
+        Ok(self.row(sql!("SELECT id FROM screening_switch")).await?.is_some())
+    }
+
+    /// Returns `false`, and leaves it on, while an edition is in use.
+    pub async fn switch_screening_off(&self) -> Result<bool> {
+        if self.editions().await?.iter().any(|it| it.idle_ms < IN_USE_MS) {
+            return Ok(false);
+        }
+        self.execute(sql!("DELETE FROM screening_switch")).await.map(|_| true)
+    }
+
+    /// Says that a gateway uses this edition now, which switches screening on.
     pub async fn announce_edition(&self, digest: &str, published: TimeMs) -> Result<()> {
+        self.execute(sql!("INSERT INTO screening_switch VALUES (0) ON CONFLICT DO NOTHING"))
+            .await?;
         let renew = sql!("UPDATE screening_editions SET seen =").and(self.clock()).and(sql!(
             ", published = CASE WHEN published < ? THEN ? ELSE published END WHERE digest = ?",
             published,

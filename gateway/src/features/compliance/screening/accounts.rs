@@ -24,9 +24,9 @@ impl Api {
         self.screening.files.is_some()
     }
 
-    /// Whether it or another gateway of its database has, as of the last heartbeat.
+    /// Whether screening is on for its database, as of the last heartbeat.
     pub(crate) fn screens(&self) -> bool {
-        self.has_lists() || self.screening.has_editions.load(Relaxed)
+        self.has_lists() || self.screening.is_on.load(Relaxed)
     }
 
     /// After a failure, the background task tries again.

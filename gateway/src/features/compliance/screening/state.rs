@@ -1,17 +1,18 @@
 //! What a gateway knows of live screening: its own lists, and the editions of the other gateways.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use tributary_client::wall_clock;
 use tributary_database::Database;
+use tributary_database::editions::IN_USE_MS;
 
 use super::lists::{ListFiles, ListState, Loaded};
 use crate::settings::ScreeningSettings;
 
-/// An edition is in use for this long after a gateway has announced it.
-const IN_USE_MS: i64 = 30_000;
+pub(super) const UNSERVED: &str = "Live screening is on, but no gateway with lists runs, so ISO 20022 \
+    transfers wait. Start one, or run `tributary screening-hits switch-off`.";
 const RETIRED_AFTER_MS: i64 = 600_000;
 
 #[derive(Default)]
@@ -19,7 +20,7 @@ pub struct Screening {
     pub(super) files: Option<Arc<ListFiles>>,
     /// Whether a heartbeat has set the fields below.
     pub(super) is_known: AtomicBool,
-    pub(super) has_editions: AtomicBool,
+    pub(super) is_on: AtomicBool,
     pub(super) editions_in_use: AtomicUsize,
     /// Another gateway has newer lists.
     pub(super) is_behind: AtomicBool,
@@ -51,27 +52,37 @@ impl Screening {
                     .to_owned(),
             );
         }
+        all.extend(self.is_unserved().then(|| UNSERVED.to_owned()));
         all
+    }
+
+    /// It is `false` until the database has said so.
+    pub(crate) fn is_off(&self) -> bool {
+        self.files.is_none() && self.is_known.load(Acquire) && !self.is_on.load(Relaxed)
+    }
+
+    pub(super) fn is_unserved(&self) -> bool {
+        self.is_on.load(Relaxed) && self.editions_in_use.load(Relaxed) == 0
     }
 
     pub(super) fn loaded(&self) -> Option<Arc<Loaded>> {
         self.files.as_ref().map(|it| it.loaded())
     }
 
-    /// Announces this gateway's edition, and learns of the others. Without lists it is one read.
+    /// Announces this gateway's edition, and learns of the others.
     pub(crate) async fn heartbeat(&self, database: &Database) -> tributary_database::Result<()> {
         let loaded = self.loaded();
         if let Some(own) = &loaded {
             database.announce_edition(&own.digest, own.published).await?;
         }
-        let all = database.editions().await?;
+        let (is_on, all) = (database.is_screening_on().await?, database.editions().await?);
         let in_use = Vec::from_iter(all.iter().filter(|it| it.idle_ms < IN_USE_MS));
         let own = loaded.and_then(|own| all.iter().find(|it| it.digest == own.digest));
         let is_behind = own.is_some_and(|own| in_use.iter().any(|it| it.published > own.published));
         self.is_behind.store(is_behind, Relaxed);
         self.editions_in_use.store(in_use.len(), Relaxed);
-        self.has_editions.store(!all.is_empty(), Relaxed);
-        self.is_known.store(true, Relaxed);
+        self.is_on.store(is_on, Relaxed);
+        self.is_known.store(true, Release);
         for edition in &all {
             if edition.idle_ms > RETIRED_AFTER_MS {
                 database.retire_edition(&edition.digest).await?;

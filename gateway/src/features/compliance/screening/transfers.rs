@@ -36,7 +36,7 @@ pub enum Screened {
         is_new: bool,
     },
     Confirmed,
-    /// Only another gateway has lists, or it has newer ones.
+    /// This gateway has no lists, or another has newer ones.
     NotHere,
 }
 
@@ -51,7 +51,7 @@ impl Api {
         }
         let is_behind = self.screening.is_behind.load(Relaxed);
         let Some(loaded) = self.screening.loaded().filter(|_| !is_behind) else {
-            return Ok(if self.screens() { Screened::NotHere } else { Screened::Clear });
+            return Ok(if self.screening.is_off() { Screened::Clear } else { Screened::NotHere });
         };
         let (id, key) = (transfer.own, ProfileKey::of(transfer.own));
         let stored =

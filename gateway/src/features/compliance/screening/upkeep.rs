@@ -15,6 +15,7 @@ use super::accounts::note_failure;
 use super::freezes::{ACTOR, promptly};
 use super::lists::ListFiles;
 use super::matching::stops_of;
+use super::state::UNSERVED;
 use super::subjects::subjects_of;
 use crate::api::Api;
 
@@ -59,12 +60,17 @@ pub(crate) async fn run(api: Arc<Api>) {
     }
 }
 
-/// Once no gateway has lists any more, this one carries out the remaining dismissals.
+/// While no gateway has lists, this one follows the stored stops.
 async fn stand_by(api: &Api, holder: &str) {
     let mut cursors = Cursors::default();
     loop {
         let result = match api.screening.heartbeat(&api.database).await {
-            Ok(()) if !api.screens() => settle_round(api, holder, &mut cursors).await,
+            Ok(()) if api.screening.editions_in_use.load(Relaxed) == 0 => {
+                if api.screening.is_unserved() {
+                    note_failure(&anyhow::Error::msg(UNSERVED));
+                }
+                settle_round(api, holder, &mut cursors).await
+            }
             result => result,
         };
         if let Err(error) = result {
