@@ -25,7 +25,7 @@ const STEPS_MAX: usize = 12;
 pub struct Freezer<'a> {
     pub client: &'a Client,
     pub database: &'a Database,
-    /// The setting. Only a process that has it begins a freeze.
+    /// The setting. Screening never lifts a freeze that was begun without it.
     pub reopens: Option<bool>,
     /// Screening is known to be on, so a failure of the database is an error and not a warning.
     pub screens: bool,
@@ -180,11 +180,9 @@ fn next_step(
     reopens: Option<bool>,
 ) -> (FrozenBy, AccountStatus) {
     match (is_stopped, owner, status) {
-        (true, Nobody, Open) => match reopens {
-            Some(true) => (Screening, Frozen),
-            Some(false) => (Others, Frozen),
-            None => (Nobody, Open),
-        },
+        (true, Nobody, Open) => (if reopens == Some(true) { Screening } else { Others }, Frozen),
+        // The setting has changed, and a process without it may carry out the dismissal.
+        (true, Screening, Frozen) if reopens == Some(false) => (Others, Frozen),
         (true, Nobody, Frozen | Closed) => (Others, status),
         // Without a stop, screening's lift has overtaken the freeze of the others.
         (true, _, Open) | (false, Others, Open) => (owner, Frozen),
@@ -221,6 +219,7 @@ mod tests {
             assert_eq!(settled(false, start, true), (Nobody, dismissed));
             assert_eq!(settled(false, settled(true, start, false), false), (Nobody, stopped.1));
         }
-        assert_eq!(next_step(true, Nobody, Open, None), (Nobody, Open));
+        assert_eq!(next_step(true, Nobody, Open, None), (Others, Frozen));
+        assert_eq!(settled(true, (Screening, Frozen), false), (Others, Frozen));
     }
 }
