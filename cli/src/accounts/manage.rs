@@ -6,8 +6,8 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
-    AccountClass, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId, Client,
-    FloatPolicy, NewUser, PublicKey, SetFloat, operation,
+    AccountClass, AccountId, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId,
+    Client, FloatPolicy, NewUser, PublicKey, SetFloat, operation,
 };
 use tributary_database::names::{NewName, name_of_text};
 use tributary_reports::Blocked;
@@ -15,7 +15,6 @@ use tributary_reports::Blocked;
 use crate::accounts::names::{self, Found, ISSUER, Name, customers, find_customer, find_merchant};
 use crate::commands::{amount, apply, currency, definite, word};
 use crate::exit::{WrongUsage, tell};
-use crate::features::compliance::freezes::set_status;
 use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
@@ -109,10 +108,11 @@ impl StatusCommand {
     }
 }
 
-pub async fn accounts(
+pub async fn accounts<F: Future<Output = Result<()>>>(
     client: &Client,
     root: &Path,
     command: AccountChange,
+    set_status: impl FnOnce(AccountId, AccountStatus) -> F,
     format: Format,
 ) -> Result<()> {
     let reopens = matches!(command, AccountChange::Status(StatusCommand::Reopen { .. }));
@@ -142,7 +142,7 @@ pub async fn accounts(
         AccountChange::Status(command) => {
             let (name, status) = command.parts();
             let found = find_customer(client, root, &name).await?;
-            set_status(client, root, found.id, status).await?;
+            set_status(found.id, status).await?;
             found
         }
     };
@@ -165,10 +165,11 @@ pub async fn accounts(
     Ok(())
 }
 
-pub async fn merchants(
+pub async fn merchants<F: Future<Output = Result<()>>>(
     client: &Client,
     root: &Path,
     command: MerchantChange,
+    set_status: impl FnOnce(AccountId, AccountStatus) -> F,
     format: Format,
 ) -> Result<()> {
     let reopens = matches!(command, MerchantChange::Status(StatusCommand::Reopen { .. }));
@@ -192,7 +193,7 @@ pub async fn merchants(
         MerchantChange::Status(command) => {
             let (name, status) = command.parts();
             let account = find_merchant(client, root, &name).await?.id;
-            set_status(client, root, account, status).await?;
+            set_status(account, status).await?;
             account
         }
     };

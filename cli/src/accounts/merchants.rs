@@ -13,6 +13,7 @@ use tributary_reports::Blocked;
 use super::manage::{self, MerchantChange};
 use super::merchant::{self, MerchantArguments};
 use super::statement::{self, BalanceArguments, StatementArguments};
+use super::users::set_status;
 use crate::accounts::names::profile::{self, UpdateArguments};
 use crate::accounts::names::{Name, PartyType, customers, find_merchant, labels};
 use crate::commands::currency;
@@ -113,7 +114,10 @@ pub async fn run(
         MerchantsCommand::Erase { name } => {
             profile::erase(client, root, &find_merchant(client, root, &name).await?).await
         }
-        MerchantsCommand::Change(it) => manage::merchants(client, root, it, format).await,
+        MerchantsCommand::Change(it) => {
+            manage::merchants(client, root, it, |id, to| set_status(client, root, id, to), format)
+                .await
+        }
     }
 }
 

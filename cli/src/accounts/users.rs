@@ -16,6 +16,7 @@ use super::statement::{self, BalanceArguments, StatementArguments};
 use crate::accounts::names::profile::{self, UpdateArguments};
 use crate::accounts::names::{Found, HurriedLabels, Name, PartyType, find_customer};
 use crate::commands::{currency, if_known};
+pub(super) use crate::features::compliance::freezes::set_status;
 use crate::features::compliance::levels::{self, LevelCommand};
 use crate::output::{Extended, Format, Rows, print, print_line};
 use crate::payments::payment_cells;
@@ -106,7 +107,10 @@ pub async fn run(
         }
         AccountsCommand::Keys(it) => signers::run(client, root, it, format).await,
         AccountsCommand::Levels(it) => levels::run(client, root, it, format).await,
-        AccountsCommand::Change(it) => manage::accounts(client, root, it, format).await,
+        AccountsCommand::Change(it) => {
+            manage::accounts(client, root, it, |id, to| set_status(client, root, id, to), format)
+                .await
+        }
     }
 }
 
