@@ -17,7 +17,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use tributary_client::wall_clock;
 use tributary_reports::charter::words::NO_CHARTER;
-use tributary_reports::status::findings::{self, Finding, Level};
+use tributary_reports::status::findings::{self, Cure, Finding, Level};
 use tributary_reports::status::view::ClusterView;
 use tributary_reports::status::{backups, forecasts, stops};
 use tributary_service::{Topology, TopologyError};
@@ -56,7 +56,7 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
                 .push(Finding::error("restart", format!("do not restart the machines: {why}.")));
         }
         findings.sort_by_key(|finding| finding.level);
-        let is_well = findings.iter().all(|finding| finding.level != Level::Error);
+        let is_well = is_well(&findings, arguments.wait.is_some());
         if is_well || Instant::now() >= deadline {
             break (view, findings, is_well);
         }
@@ -98,6 +98,11 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         findings.iter().for_each(|it| cures::shown(&view, it).lines().for_each(tell));
     }
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The nodes of a chain that catches up with the clock are ready now and then, which must end no wait.
+fn is_well(findings: &[Finding], waits: bool) -> bool {
+    !findings.iter().any(|it| it.level == Level::Error || waits && it.cure == Some(Cure::Wait))
 }
 
 /// The cluster as this machine sees it, and all findings with their commands. Errors come first.
@@ -180,4 +185,16 @@ pub fn topology<A>(
     let topology = topology.with_context(|| format!("{root} holds no cluster (see --cluster)"))?;
     anyhow::ensure!(!topology.nodes.is_empty(), "the topology in {root} has no node");
     Ok(topology)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wait_outlasts_the_warning_that_advises_it() {
+        let warning = |cure| [Finding::warning("pause 1", String::new()).with_cure(cure)];
+        assert!(!is_well(&warning(Cure::Wait), true));
+        assert!(is_well(&warning(Cure::Wait), false) && is_well(&warning(Cure::Restart), true));
+    }
 }
