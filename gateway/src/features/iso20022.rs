@@ -12,6 +12,7 @@
 pub mod approvals;
 pub mod arrivals;
 pub mod cases;
+mod forgotten;
 mod identity;
 pub mod intake;
 mod payment_orders;

@@ -97,6 +97,26 @@ impl Client {
         .await
     }
 
+    /// The id under which the keys of a merchant's payouts to a name are kept, at any institution.
+    /// It is `usual` unless the cluster has placed the account elsewhere.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain of `usual` does not answer.
+    #[doc(hidden)]
+    pub async fn placed_payee(
+        &self,
+        merchant: AccountId,
+        usual: AccountId,
+    ) -> Result<AccountId, AskError> {
+        self.following(|client| async move {
+            let institution = merchant.institution();
+            let scope = KeyScope { institution, debit: merchant, credit: usual, hash: 0 };
+            let read = client.read_unless_placed(client.chain_of(usual), Query::Key(scope)).await?;
+            Ok(read.err().map_or(usual, |placed| placed.0))
+        })
+        .await
+    }
+
     /// As [`Client::kept_key`] for many keys, each with its payer and payee. One read has up to a
     /// thousand of them. The result is in their order.
     ///

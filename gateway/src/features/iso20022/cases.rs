@@ -45,10 +45,8 @@ pub async fn recall(caller: &Caller, posted: &Document) -> Result<String, Proble
         (Status::Pending(reason), _) => {
             Err(Code::StillRunning.because(format!("the transfer is pending: {reason}")))
         }
-        (Status::Rejected(rejection), _) if *rejection == Rejection::duplicate() => {
-            Err(Code::WrongState
-                .because("the database has lost the transfer that was paid with this UETR"))
-        }
+        (Status::Rejected(rejection), _) if rejection.code == "AM05" => Err(Code::WrongState
+            .because("the database has lost the transfer that was paid with this UETR")),
         _ => answer(RecallStatus::Cancelled),
     }
 }

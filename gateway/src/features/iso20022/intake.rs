@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tributary_client::{AccountId, InstitutionId, Payment, TimeMs, fingerprint, wall_clock};
+use tributary_client::{
+    AccountClass, AccountId, InstitutionId, Payment, TimeMs, fingerprint, wall_clock,
+};
 use tributary_database::Error;
 use tributary_database::iso20022::{InboxRow, OrderRow};
+use tributary_database::names::name_of_text;
 use tributary_reports::iso20022::{
     Conditions, Document, Order, OrderDetails, Original, Rejection, Status, TransferParties,
 };
@@ -182,6 +185,7 @@ async fn check(
         plan,
         stop: None,
         released: None,
+        usual_payees: usual_payees(caller, order, plan),
     };
     let row = OrderRow {
         id,
@@ -200,6 +204,16 @@ async fn check(
         check_age(order, first.row.received, now)?;
     }
     Ok((new, ids))
+}
+
+fn usual_payees(caller: &Caller, order: &Order, plan: Option<Plan>) -> Vec<AccountId> {
+    if let (Some(plan), OrderDetails::Transfer(parties)) = (plan, &order.details)
+        && plan.account.is_merchant()
+        && let Ok((name, _)) = name_of_text(&parties.creditor_account)
+    {
+        return caller.api.client.candidates_at(plan.peer, AccountClass::User, &name);
+    }
+    Vec::new()
 }
 
 /// This is no rejection: the order may have been paid when it was young.

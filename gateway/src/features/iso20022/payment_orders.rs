@@ -20,6 +20,7 @@ use tributary_reports::iso20022::{
 use tributary_reports::payees::is_called;
 use tributary_routing::routing_account;
 
+use super::forgotten::{self, Forgotten, status_of};
 use super::requests::{Plan, Stop};
 use super::{KEPT_MS, Notice, NoticedPayment, notify, probe};
 use crate::accounts::currency;
@@ -52,6 +53,9 @@ pub struct Content {
     pub stop: Option<Stop>,
     /// When its stop has ended.
     pub released: Option<TimeMs>,
+    /// For a merchant's transfer: the usual ids of a customer with the creditor's account name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usual_payees: Vec<AccountId>,
 }
 
 impl Content {
@@ -154,39 +158,33 @@ impl StoredOrder {
         Ok(both.is_some_and(|(paid, plan)| paid.fingerprint != plan.fingerprint))
     }
 
-    /// What the ledger keeps under the order's key.
+    /// What the ledger keeps of the order. It overrides a stored rejection.
     pub async fn in_ledger(&self, client: &Client) -> Result<Option<Status>, Problem> {
-        let Some(plan) = self.content.plan else { return Ok(None) };
-        self.kept_for(client, plan, self.row.payee.unwrap_or(plan.account)).await
+        let (Some(plan), Some(payee)) = (self.content.plan, self.row.payee) else {
+            let found = self.forgotten(client, &self.content.usual_payees).await?;
+            return Ok(found.map(|it| it.status));
+        };
+        let kept = client.kept_key(self.key(), plan.account, payee).await?;
+        Ok(kept.map(|it| status_of(it.id, it.code)))
     }
 
-    async fn kept_for(
+    async fn forgotten(
         &self,
         client: &Client,
-        plan: Plan,
-        payee: AccountId,
-    ) -> Result<Option<Status>, Problem> {
-        let Some(kept) = client.kept_key(self.key(), plan.account, payee).await? else {
-            return Ok(None);
+        payees: &[AccountId],
+    ) -> Result<Option<Forgotten>, Problem> {
+        let Some(plan) = self.content.plan else { return Ok(None) };
+        let Original { uetr, transaction_id, .. } = &self.content.original;
+        let derived = transaction_id.as_deref().map(|id| Uetr::derived(client.institution(), id));
+        let derived = derived.filter(|it| it != uetr).map(|it| key_of(&it.to_string()));
+        let is_creditor = |account: AccountId| -> Result<bool, Problem> {
+            Ok(match self.parties()? {
+                Some(it) => is_called(account, plan.peer, &it.creditor_account),
+                // An erasure does not change the answer.
+                None => self.row.rejection != Some(Rejection::duplicate().to_json()),
+            })
         };
-        // A database that was restored has forgotten the first order with this id.
-        if self.row.payee.is_none() {
-            let unread = || Code::Unavailable.because("its first payment cannot be read");
-            let found = client.payment_at(routing_account(plan.account, payee), kept.id).await?;
-            let (first, _) = found.ok_or_else(unread)?;
-            let is_creditor =
-                |it: Box<TransferParties>| is_called(first.credit, plan.peer, &it.creditor_account);
-            if (first.amount, first.asset) != (plan.amount, plan.asset)
-                || !self.parties()?.is_none_or(is_creditor)
-            {
-                return Ok(Some(Status::Rejected(Rejection::duplicate())));
-            }
-        }
-        Ok(Some(match kept.code {
-            code if code.is_committed() => Status::Paid(kept.id),
-            code if code.is_refused() => Status::Rejected(Rejection::of(code)),
-            code => Status::Pending(code.reason().to_owned()),
-        }))
+        Box::pin(forgotten::find(client, plan, (self.key(), derived), payees, is_creditor)).await
     }
 
     /// Of two gateways that decide at once, both go on with the first decision.
@@ -207,32 +205,30 @@ impl StoredOrder {
         client: &Client,
         known: Option<Status>,
     ) -> Result<Status, Problem> {
-        let known = if known.is_some() { known } else { self.in_ledger(client).await? };
-        if let Some(status) = known {
-            // Another gateway may have decided and paid since the row was read.
-            if self.row.payee.is_none() {
-                self.row =
-                    api.database.iso_order(&self.row.id).await?.unwrap_or_else(|| self.row.clone());
+        if self.row.payee.is_some() {
+            let known = if known.is_some() { known } else { self.in_ledger(client).await? };
+            if let Some(status) = known {
+                return Ok(status);
             }
-            return Ok(status);
+        } else if let Some(found) = self.forgotten(client, &self.content.usual_payees).await? {
+            self.decide(api, found.decision).await?;
+            return Ok(found.status);
         }
         if self.content.stop.is_some() && self.row.rejection.is_none() {
             return Ok(Status::Pending("it waits for a review".to_owned()));
         }
         if let (Some(plan), None, None) = (self.content.plan, self.row.payee, &self.row.rejection) {
             let decision = self.find_payee(client, plan).await?;
-            let earlier = match &decision {
-                Ok(payee) => self.forgotten(client, plan, *payee).await?,
-                Err(_) => None,
-            };
-            let decision = match &earlier {
-                Some(Status::Rejected(rejection)) => Err(rejection.clone()),
-                _ => decision,
-            };
-            self.decide(api, decision).await?;
-            if let Some(status @ (Status::Paid(_) | Status::Pending(_))) = earlier {
-                return Ok(status);
+            // The other bank's client can have placement rules of its own.
+            if let Ok(payee) = decision
+                && plan.is_payout(payee)
+                && !self.content.usual_payees.contains(&payee)
+                && let Some(found) = self.forgotten(client, &[payee]).await?
+            {
+                self.decide(api, found.decision).await?;
+                return Ok(found.status);
             }
+            self.decide(api, decision).await?;
         }
         let (Some(plan), Some(payee), None) =
             (self.content.plan, self.row.payee, &self.row.rejection)
@@ -330,26 +326,6 @@ impl StoredOrder {
             }
             Err(NotApproved::Unanswered(error)) => Err(error.into()),
         }
-    }
-
-    /// What a restored database has lost and [`Self::in_ledger`] misses: a payout, or this transfer under a derived UETR.
-    async fn forgotten(
-        &self,
-        client: &Client,
-        plan: Plan,
-        payee: AccountId,
-    ) -> Result<Option<Status>, Problem> {
-        let Original { uetr, transaction_id, .. } = &self.content.original;
-        let derived = transaction_id.as_deref().map(|id| Uetr::derived(client.institution(), id));
-        if let Some(key) = derived.filter(|it| it != uetr).map(|it| key_of(&it.to_string()))
-            && client
-                .kept_key(key, plan.account, payee)
-                .await?
-                .is_some_and(|it| !it.code.is_refused())
-        {
-            return Ok(Some(Status::Rejected(Rejection::duplicate())));
-        }
-        if plan.is_payout(payee) { self.kept_for(client, plan, payee).await } else { Ok(None) }
     }
 
     /// Once the last possible id has expired, the key can no longer be taken.

@@ -82,6 +82,12 @@ pub fn neither_an_old_gateway_nor_a_restore_pays_again(cluster: &Cluster, releas
     fs::remove_dir_all(cluster.path().join("institutions/alpha/database")).unwrap();
     let new = deriving(cluster);
     assert_eq!(payment(&new, "t6", 0), first);
-    assert_eq!(new.status_of(&order("t1", &[50])), "RJCT AM05");
+    // A new order would get `DT01`, and a merchant's `AG03` without that.
+    let early =
+        |xml: String| xml.replace("<ChrgBr>", "<IntrBkSttlmDt>2099-01-01</IntrBkSttlmDt><ChrgBr>");
+    let payout = transfers(&[Transfer { debtor: "works", creditor: "kim", ..to_bob(40, "3") }]);
+    for xml in [order("t1", &[50]), early(order("t4", &[54])), early(payout)] {
+        assert_eq!([(); 2].map(|()| new.status_of(&xml)), ["ACSC"; 2], "{xml}");
+    }
     new.has("sam", 300);
 }
