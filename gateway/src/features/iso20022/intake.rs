@@ -95,7 +95,7 @@ fn unbound(order: &Order, resolved: &Resolved) -> Rejection {
     let reason = if resolved.is_ambiguous {
         "several transfers have this TxId, and may be paid: give the UETR"
     } else if !order.original.is_return && resolved.given != Some(resolved.uetr) {
-        "another transaction has this TxId, and may be paid: give a separate transfer a new TxId and UETR"
+        "another transaction has this TxId or UETR, and may be paid: give a separate transfer new ones"
     } else {
         return duplicate(order);
     };

@@ -160,13 +160,17 @@ async fn of_arrived(caller: &Caller, references: &References) -> Result<Uetr, Pr
     }
     let unknown = || {
         Code::UnknownPayment
-            .because("no single transfer has arrived with these ids: give OrgnlUETR")
+            .because("no transfer has arrived with these ids: retry, or give OrgnlUETR")
     };
     let (uetr, sender) = match (&rows[..], peer, transaction_id) {
         ([row], ..) if !row.is_shared => (uetr_of(row)?, row.sender),
         // Release 0.3 keeps no name of what arrives.
         ([], Some(peer), Some(id)) => (Uetr::derived(peer, id), Some(peer)),
-        _ => return Err(unknown()),
+        ([], ..) => return Err(unknown()),
+        _ => {
+            let rule = "several transfers have these ids: give OrgnlUETR";
+            return Err(Code::UnknownPayment.because(rule));
+        }
     };
     match arrival(api, &client, uetr, agent.as_ref()).await {
         Ok(arrived) if Some(arrived.sender) == sender => Ok(uetr),

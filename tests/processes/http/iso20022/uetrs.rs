@@ -63,7 +63,8 @@ pub fn a_txid_pays_once_and_names_its_transfer(cluster: &Cluster, bravo: &Bank) 
     let back = |id| by(give_back(0, "a", "1"), id).replace("004.001.10", "004.001.09");
     assert_eq!(all(&bravo.post_xml(&back("t1"), "wait=60").text, "TxSts"), ["ACSC"]);
     for (bank, xml) in [(alpha, by(recall(0), "t5")), (bravo, back("t5")), (bravo, back("t0"))] {
-        bank.post_xml(&xml, "wait=60").has_problem(400, "unknown_payment");
+        let said = bank.post_xml(&xml, "wait=60").has_problem(400, "unknown_payment").text;
+        assert_eq!(said.contains("several transfers"), xml.contains(">t5<"), "{said}");
     }
     alpha.has("sam", 500);
 }

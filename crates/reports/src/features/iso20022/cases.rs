@@ -85,7 +85,7 @@ impl Document {
             xml.text("OrgnlUETR", &case.uetr.to_string())?;
             xml.text("TxCxlSts", of_transaction)?;
             if status == RecallStatus::NoSuchTransfer {
-                write_reason(xml, "CxlStsRsnInf", "NOOR", "no pacs.008 had this UETR")?;
+                write_reason(xml, "CxlStsRsnInf", "NOOR", "no stored pacs.008 has these ids")?;
             }
             xml.close("CxlDtls/TxInfAndSts")
         }))
