@@ -23,7 +23,7 @@ fn a_hit_freezes_until_it_is_dismissed_and_other_freezes_stay() {
     let publish = |count: usize| {
         let rest = ",-0- ".repeat(8);
         let row = |it: usize| format!("{},\"{}\",individual,TEST{rest}\r\n", it + 1, LISTED[it]);
-        std::fs::write(&list, (0..count).map(row).collect::<String>()).unwrap();
+        std::fs::write(&list, (0..count).map(row).collect::<String>() + "\x1a").unwrap();
     };
     publish(2);
     let mut api = Api::start(&cluster, &["--screen", &list]);

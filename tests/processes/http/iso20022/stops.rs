@@ -54,11 +54,11 @@ pub fn a_hit_stops_a_transfer_until_it_is_decided(cluster: &Cluster) {
     alpha.open("customers", "uma", None, 1_000);
     bravo.open("customers", "liv", Some("Roberta Miller"), 0);
     let first = order(900, 0);
-    assert_eq!([(); 2].map(|()| alpha.status_of(&first)), ["PDNG"; 2]);
+    assert_eq!([(); 2].map(|()| alpha.status_of(&first)), ["PDNG NARR"; 2]);
     if let Some(old) = old {
-        assert_eq!(old.status_of(&first), "PDNG");
+        assert_eq!(old.status_of(&first), "PDNG NARR");
     }
-    assert_eq!(alpha.status_of(&order(901, 0)), "PDNG");
+    assert_eq!(alpha.status_of(&order(901, 0)), "PDNG NARR");
     assert_eq!(all(&alpha.answer_to(&recall(901)), "Conf"), ["CNCL"]);
     alpha.has("uma", 1_000);
     decide(&alpha, "dismissed");
@@ -67,13 +67,13 @@ pub fn a_hit_stops_a_transfer_until_it_is_decided(cluster: &Cluster) {
         assert_eq!(alpha.status_of(&order(number, 0)), "ACSC");
         bravo.take("pacs.008", number);
     }
-    assert_eq!(alpha.status_of(&order(903, 1)), "PDNG");
+    assert_eq!(alpha.status_of(&order(903, 1)), "PDNG NARR");
     decide(&alpha, "confirmed");
     assert_eq!(reported(&alpha, 903), "RJCT RR04");
     assert_eq!(alpha.status_of(&order(904, 1)), "RJCT RR04");
     alpha.has("uma", 800);
 
-    assert_eq!(alpha.status_of(&order(905, 2)), "PDNG");
+    assert_eq!(alpha.status_of(&order(905, 2)), "PDNG NARR");
     decide(&alpha, "dismissed");
     bravo.take("pacs.008", 905);
     a_return_with_a_listed_name_freezes(&alpha, &bravo);
@@ -82,7 +82,7 @@ pub fn a_hit_stops_a_transfer_until_it_is_decided(cluster: &Cluster) {
     for (xml, state, status) in
         [(order(906, 2), "confirmed", "RJCT MS03"), (order(907, 0), "dismissed", "ACSC")]
     {
-        assert_eq!(alpha.status_of(&xml), "PDNG");
+        assert_eq!(alpha.status_of(&xml), "PDNG NARR");
         bravo.has("liv", 200);
         decide(&bravo, state);
         wait_until(status, WAIT, || alpha.status_of(&xml) == status);
