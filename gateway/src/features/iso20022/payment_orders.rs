@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use tributary_client::messages::{ApprovalQuestion, NotApproved, PayeeCheck, PayeeQuestion};
+use tributary_client::messages::{
+    ApprovalQuestion, MessageError, NotApproved, PayeeCheck, PayeeQuestion,
+};
 use tributary_client::{
     AccountId, Client, Key, PayError, PaymentDraft, PaymentId, Request, TimeMs, Verdict, wall_clock,
 };
@@ -323,6 +325,10 @@ impl StoredOrder {
             // Its reason may name a person, and no erasure would reach it.
             Err(NotApproved::Declined(_)) => {
                 rejected("MS03", "the creditor's bank has declined the payment")
+            }
+            // A review at that bank looks the same as a failure of its webhook.
+            Err(NotApproved::Unanswered(MessageError::Failed)) => {
+                Err(Code::NoAnswer.because("the creditor's bank has not approved it yet"))
             }
             Err(NotApproved::Unanswered(error)) => Err(error.into()),
         }

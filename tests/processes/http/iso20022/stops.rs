@@ -83,6 +83,7 @@ pub fn a_hit_stops_a_transfer_until_it_is_decided(cluster: &Cluster) {
         [(order(906, 2), "confirmed", "RJCT MS03"), (order(907, 0), "dismissed", "ACSC")]
     {
         assert_eq!(alpha.status_of(&xml), "PDNG NARR");
+        wait_until("the review", WAIT, || alpha.answer_to(&xml).contains("not approved it yet"));
         bravo.has("liv", 200);
         decide(&bravo, state);
         wait_until(status, WAIT, || alpha.status_of(&xml) == status);
