@@ -65,6 +65,7 @@ fn a_hit_freezes_until_it_is_dismissed_and_other_freezes_stay() {
     assert!(api.browser().page(&format!("screening/{hit}")).contains("does not stop these"));
     cluster.says(&format!("hits dismiss {hit} --reason passport"), 0, &[&escrow]);
     becomes(&api, "customers/ann", "open");
+    assert!(!api.browser().page(&format!("screening/{hit}")).contains("This hit freezes"));
     api.get("/v1/customers/c1").is(200, &json!({"status": "open"}));
 }
 

@@ -99,7 +99,7 @@ pub async fn run(
 fn read_lists(ScreenArguments { list, aliases, comments, .. }: &ScreenArguments) -> Result<Lists> {
     let lists = Lists::read(&Vec::from_iter(list.iter().chain(aliases).chain(comments).cloned()))?;
     lists.publications().iter().for_each(|it| tell(&format!("{it}.")));
-    lists.warnings().iter().for_each(|it| tell(&format!("warning: {it}.")));
+    lists.warnings().iter().for_each(|it| tell(&format!("warning: {it}")));
     Ok(lists)
 }
 

@@ -29,7 +29,7 @@ pub async fn list(visit: Visit) -> Outcome {
             name(hit).linked(&url(hit)),
             cell::or_none(hit.customer.as_deref(), cell::name),
             cell::name(&hit.listed.name),
-            cell::text(&hit.listed.programs),
+            cell::prose(&hit.listed.programs),
             cell::number(hit.score.into()),
             cell::time(hit.found),
             state(hit),
@@ -37,6 +37,7 @@ pub async fn list(visit: Visit) -> Outcome {
         ]);
     }
     let screening = &visit.caller.api.screening;
+    let warnings = screening.warnings();
     let mut lists = Table::new("Lists", &["List", ">Entries", "Date"]);
     for it in screening.lists() {
         let date = cell::or_none(it.date, cell::date_time);
@@ -44,16 +45,16 @@ pub async fn list(visit: Visit) -> Outcome {
     }
     let empty = html! {
         "No hit is " (chosen.as_str()) ". "
-        @if chosen == HitState::Open { (cell::command("tributary screen --customers --list sdn.csv --aliases alt.csv")) }
+        @if chosen == HitState::Open { (cell::command("tributary screen --customers --list sanctions/")) }
     };
     let content = html! {
         h1 { "Screening" }
         p.lead { "These names resemble an entry of a sanctions list. Only the hits of live screening stop an account or a transfer." }
-        @for warning in screening.warnings() { p.prose { strong { (warning) } } }
+        @if !warnings.is_empty() { div.lead { @for it in &warnings { p.prose.bad { (it) } } } }
         (frame::tabs("/app/screening", &TABS, TABS[chosen as usize].1))
         (table.or(empty))
         @if let Some(last) = hits.get(PAGE_ROWS - 1) { p.more { a href=(visit.with("after", &last.id)) { "Older hits" } } }
-        @if !lists.is_empty() { h2 { "Lists of live screening" } (lists.or("")) }
+        @if !lists.is_empty() { section { h2 { "Lists of live screening" } (lists.or("")) } }
     };
     Page { title: "Screening", part: Part::Screening, live: Live::Slowly, csv: Some(&table) }
         .show(&visit, &content)
@@ -84,10 +85,8 @@ pub async fn one(visit: Visit) -> Outcome {
         h1 { (name(&hit)) " resembles " bdi { (listed.name) } }
         (frame::facts(&facts))
         p.actions { @for (step, title) in steps { a.button href={ (url(&hit)) "/" (step) } { (title) } } }
-        (stopped(effects.as_ref()))
-        h2 { "The list’s entry" }
-        (frame::facts(&entry))
-        p.prose { (listed.remarks) }
+        @if effects.is_some() { section { h2 { "Effects" } (stopped(effects.as_ref())) } }
+        section { h2 { "The list’s entry" } (frame::facts(&entry)) p.prose { (listed.remarks) } }
     };
     Page { title: "Hit of screening", part: Part::Screening, live: Live::Never, csv: None }
         .show(&visit, &content)
@@ -130,7 +129,7 @@ fn stopped(effects: Option<&HitEffects>) -> Markup {
             cell::id(it.id),
             cell::id(it.payee),
             cell::money(&it.money),
-            cell::text(&it.until),
+            cell::date_time(it.end),
         ]);
     }
     html! {

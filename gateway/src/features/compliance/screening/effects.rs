@@ -2,9 +2,11 @@
 
 use futures_util::future::try_join_all;
 use serde::Serialize;
-use tributary_client::{AccountClass, AccountId, Amount, AskError, Client, Money, PaymentId};
+use tributary_client::{
+    AccountClass, AccountId, Amount, AskError, Client, Money, PaymentId, TimeMs,
+};
 use tributary_database::Database;
-use tributary_database::screening::Hit;
+use tributary_database::screening::{Hit, HitState};
 use tributary_database::stops::FrozenBy;
 use tributary_reports::times::iso;
 use tributary_reports::{currency, word};
@@ -36,6 +38,8 @@ pub struct HitEffects {
     pub escrows: Vec<OpenEscrow>,
     /// There may be further escrows: the ledger was not read, or the customer has over 1,000 holds.
     escrows_missing: bool,
+    #[serde(skip)]
+    is_dismissed: bool,
 }
 
 #[derive(Clone, Serialize, ToSchema)]
@@ -52,6 +56,8 @@ pub struct OpenEscrow {
     pub until: String,
     #[serde(skip)]
     pub money: Money,
+    #[serde(skip)]
+    pub end: TimeMs,
 }
 
 impl HitEffects {
@@ -68,6 +74,7 @@ impl HitEffects {
             frozen_by: owner.map(|it| it.as_str().to_owned()),
             transfers: stops.into_iter().flatten().collect(),
             escrows_missing: stops_account && !key.is_merchant(),
+            is_dismissed: hit.state == HitState::Dismissed,
             ..Self::default()
         }))
     }
@@ -90,6 +97,7 @@ impl HitEffects {
                     remaining: hold.remaining,
                     currency: currency(client, hold.asset),
                     until: iso(hold.until),
+                    end: hold.until,
                     money: client.money(hold.remaining, hold.asset),
                 });
             }
@@ -103,21 +111,25 @@ impl HitEffects {
     #[must_use]
     pub fn sentences(&self) -> Vec<String> {
         let status = self.account_status.as_deref().unwrap_or_default();
-        let (status, transfers) = (
-            format!("The account is {status}."),
-            format!(
-                "Unless it is dismissed, the hit stops these transfers: {}.",
-                self.transfers.join(", ")
-            ),
-        );
+        let keeps_frozen = self.stops_account && !self.is_dismissed && status != "closed";
+        let status = format!("The account is {status}.");
+        let verb = if self.is_dismissed { "no longer stops" } else { "stops" };
+        let transfers = format!("The hit {verb} these transfers: {}.", self.transfers.join(", "));
         let is_by = |owner: FrozenBy| self.frozen_by.as_deref() == Some(owner.as_str());
         let is_merchant = self.account.is_some_and(|it| it.class() == AccountClass::Hf);
         let all = [
-            (self.stops_account, "Unless it is dismissed, the hit keeps the account frozen."),
             (self.account_status.is_some(), status.as_str()),
-            (is_by(FrozenBy::Screening), "A gateway reopens it once all its hits are dismissed."),
-            (is_by(FrozenBy::Others), "A dismissal does not reopen it."),
-            (is_merchant, "A merchant's freeze also stops captures of holds and escrows."),
+            (keeps_frozen, "This hit freezes the account until you dismiss it."),
+            (!self.stops_account, "The name is from a transfer. This hit freezes no account."),
+            (
+                is_by(FrozenBy::Screening),
+                "A gateway reopens the account once all its hits are dismissed.",
+            ),
+            (is_by(FrozenBy::Others), "A dismissal does not reopen the account."),
+            (
+                is_merchant && keeps_frozen,
+                "A merchant's freeze also stops captures of holds and escrows.",
+            ),
             (!self.transfers.is_empty(), transfers.as_str()),
             (self.escrows_missing, "The customer may have escrows that are not shown."),
             (

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use tributary_client::wall_clock;
 use tributary_database::Database;
 use tributary_database::editions::IN_USE_MS;
+use tributary_reports::times::iso;
 
 use super::lists::{ListFiles, ListState, Loaded};
 use crate::settings::ScreeningSettings;
@@ -41,8 +42,10 @@ impl Screening {
     /// Sentences for the log and for the officer.
     pub fn warnings(&self) -> Vec<String> {
         let stale = self.lists().into_iter().filter(|it| it.is_stale);
-        let mut all =
-            Vec::from_iter(stale.map(|it| format!("The sanctions list {} is stale.", it.name)));
+        let mut all = Vec::from_iter(stale.map(|it| {
+            let date = it.date.map_or_else(|| "unknown".to_owned(), iso);
+            format!("The sanctions list {} is stale: its date is {date:.10}.", it.name)
+        }));
         if let Some(reason) = self.files.as_ref().and_then(|it| it.failure()) {
             all.push(format!("The earlier sanctions lists stay in use: {reason}."));
         }
