@@ -40,7 +40,8 @@ impl LineError {
     }
 
     pub fn unclosed(line: u32) -> Self {
-        Self::at(line, "this quotation mark is never closed; close it, or delete it")
+        let way_out = "get the file again if it is truncated, or else close or delete the mark";
+        Self::at(line, format!("this quotation mark is never closed; {way_out}"))
     }
 }
 

@@ -1,5 +1,6 @@
 //! XML as the beginnings and ends of its elements, within limits.
 
+use std::error::Error;
 use std::fmt::Display;
 use std::io::{self, BufRead, BufReader, Read};
 
@@ -12,6 +13,7 @@ use crate::{CELL_BYTES_MAX, LineError, ROW_BYTES_MAX};
 
 const PATH_BYTES_MAX: usize = 1_024;
 const ATTRIBUTES_MAX: usize = 64;
+const CAUSE_CHARACTERS_MAX: usize = 120;
 
 /// A path has the names of an element and of those around it, without namespaces: `/a/b`.
 pub enum Step<'a> {
@@ -32,7 +34,7 @@ pub fn walk<E: From<LineError>>(
         reader.get_mut().event_bytes = 0;
         let line = reader.get_ref().line;
         let wrong = |error: &dyn Display| E::from(bad_xml(line, error));
-        match reader.read_event_into(&mut buffer).map_err(|error| wrong(&error))? {
+        match reader.read_event_into(&mut buffer).map_err(|it| wrong(&cause(&it)))? {
             Event::Start(tag) => {
                 path.extend(["/", tag.local_name().into_inner()]);
                 text.clear();
@@ -45,12 +47,15 @@ pub fn walk<E: From<LineError>>(
             }
             Event::Text(part) => text.push_str(&part.xml10_content()),
             Event::CData(part) => text.push_str(&part.xml10_content()),
-            Event::GeneralRef(name) => match name.resolve_char_ref().map_err(|it| wrong(&it))? {
-                Some(character) => text.push(character),
-                None => text.push_str(
-                    resolve_predefined_entity(&name).ok_or_else(|| wrong(&"an unknown entity"))?,
-                ),
-            },
+            Event::GeneralRef(name) => {
+                match name.resolve_char_ref().map_err(|it| wrong(&cause(&it)))? {
+                    Some(character) => text.push(character),
+                    None => text.push_str(
+                        resolve_predefined_entity(&name)
+                            .ok_or_else(|| wrong(&"an unknown entity"))?,
+                    ),
+                }
+            }
             Event::Eof if path.is_empty() => return Ok(()),
             Event::Eof => return Err(wrong(&"the file ends within an element")),
             _ => {}
@@ -87,6 +92,12 @@ pub fn attributes(tag: &BytesStart<'_>, line: u32) -> Result<Vec<(String, String
         }
     }
     Ok(all)
+}
+
+/// The error itself names only its class. Its cause can quote the file.
+fn cause(error: &dyn Error) -> String {
+    let text = error.source().map_or_else(|| error.to_string(), |it| format!("{it}"));
+    text.chars().filter(|it| !it.is_control()).take(CAUSE_CHARACTERS_MAX).collect()
 }
 
 fn bad_xml(line: u32, error: &dyn Display) -> LineError {

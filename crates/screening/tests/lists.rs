@@ -81,6 +81,8 @@ fn a_file_that_could_hide_a_party_is_refused() {
     for (read, error) in [
         (parse("<html></html>"), "its root is \"html\""),
         (parse("id,name\n1,Bo Lind\n"), "no list of OFAC"),
+        (parse("<export><sanc"), "before end of input"),
+        (parse("<export></a\x1b>"), "`</a>` was found"),
         (parse("<export/>"), "it has no entries"),
         (parse("<export><sanctionEntity logicalId='7'/></export>"), "\"7\" has no name"),
         (parse(un.replace("7007", "")), "line 1: this entry has no id"),

@@ -8,6 +8,7 @@ use quick_xml::events::{BytesRef, BytesStart, Event};
 use quick_xml::name::ResolveResult;
 use quick_xml::{NsReader, XmlVersion};
 use thiserror::Error;
+use tributary_service::with_causes;
 
 use crate::show::xml::Xml;
 
@@ -17,6 +18,7 @@ const ELEMENTS_MAX: usize = 200_000;
 const ATTRIBUTES_MAX: usize = 16;
 /// Of an element, an attribute or a namespace.
 const NAME_BYTES_MAX: usize = 128;
+const CAUSE_CHARACTERS_MAX: usize = 120;
 
 /// What is wrong with a message, for people.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -159,7 +161,7 @@ impl Builder {
     fn read(mut self, reader: &mut NsReader<&[u8]>) -> Result<Element, Invalid> {
         let mut count = 0;
         loop {
-            match reader.read_resolved_event().map_err(invalid)? {
+            match reader.read_resolved_event().map_err(|it| malformed(&it))? {
                 (_, Event::Start(_)) if count == ELEMENTS_MAX => {
                     return Err(Invalid(format!("a message has at most {ELEMENTS_MAX} elements")));
                 }
@@ -218,9 +220,11 @@ impl Builder {
             if place == ATTRIBUTES_MAX {
                 return Err(Invalid(format!("an element has at most {ATTRIBUTES_MAX} attributes")));
             }
-            let attribute = attribute.map_err(invalid)?;
+            let attribute = attribute.map_err(|it| malformed(&it))?;
             if attribute.key.prefix().is_none() && attribute.key.0 != "xmlns" {
-                let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(invalid)?;
+                let value = attribute
+                    .normalized_value(XmlVersion::Implicit1_0)
+                    .map_err(|it| malformed(&it))?;
                 if value.contains(|it: char| it.is_control() || is_forbidden(it)) {
                     return Err(invalid("an attribute has a control character"));
                 }
@@ -252,7 +256,7 @@ impl Builder {
 }
 
 fn resolved(reference: &BytesRef<'_>) -> Result<String, Invalid> {
-    match reference.resolve_char_ref().map_err(invalid)? {
+    match reference.resolve_char_ref().map_err(|it| malformed(&it))? {
         Some(character) => Ok(character.to_string()),
         None => resolve_xml_entity(reference)
             .map(str::to_owned)
@@ -273,6 +277,12 @@ const fn is_forbidden(character: char) -> bool {
 
 fn is_blank(text: &str) -> bool {
     text.trim_ascii().is_empty()
+}
+
+/// The parser's error names only its class. Its cause can quote the message.
+fn malformed(error: &(dyn std::error::Error + 'static)) -> Invalid {
+    let text = with_causes(error).replace(|it: char| !it.is_ascii_graphic(), " ");
+    Invalid(text.chars().take(CAUSE_CHARACTERS_MAX).collect())
 }
 
 fn invalid(rule: impl Display) -> Invalid {
@@ -299,6 +309,7 @@ mod tests {
             ("<a><b/>", "one whole"),
             ("<a/><a/>", "one whole"),
             ("<a>\n</b>", "line 2"),
+            ("<a></b>", "expected `</a>`"),
             ("<!DOCTYPE a [<!ENTITY b 'c'>]><a/>", "DOCTYPE"),
             ("<a>&b;</a>", "entity"),
             ("<a>&#1;</a>", "control character"),
