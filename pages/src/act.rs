@@ -15,6 +15,7 @@ use tributary_client::{
     wall_clock,
 };
 use tributary_gateway::Problem;
+use tributary_gateway::api_keys::Scope;
 
 use crate::frame::{Live, Page, Part};
 use crate::sign_in::checked_form;
@@ -86,6 +87,11 @@ impl Act {
     fn failed(&self, visit: &Visit, problem: &Problem, title: &str, text: &str) -> Outcome {
         let content = html! {
             div.effects role="alert" { p { strong { (self.title) } } p { (text) } }
+            @if problem.0.detail.contains("a compliance officer must clear") {
+                @if visit.require(Scope::Compliance).is_ok() {
+                    p { a href="/app/screening" { "Go to Screening" } }
+                } @else { p { "The officer does this on the Screening page." } }
+            }
             @if is_undecided(problem) { (self.form(visit, "Try again", "Go back")) }
             @else { p.actions { a href=(self.back) { "Go back" } } }
         };
