@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max", "debt", "limit", "written_off", "written_off_before"])
+AMOUNTS = frozenset(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max", "debt", "limit", "written_off", "written_off_before", "transferred"])
 
 AccountTexts = TypedDict("AccountTexts", {
     "description": NotRequired['str | None'],
@@ -345,6 +345,16 @@ HeadroomQuarter = TypedDict("HeadroomQuarter", {
     "start": 'str',
 })
 
+HitEffects = TypedDict("HitEffects", {
+    "account": NotRequired['str | None'],
+    "account_status": NotRequired['str | None'],
+    "escrows": 'list[OpenEscrow]',
+    "escrows_missing": 'bool',
+    "frozen_by": NotRequired['str | None'],
+    "stops_account": 'bool',
+    "transfers": 'list[str]',
+})
+
 Hold = TypedDict("Hold", {
     "amount": 'int',
     "captured": NotRequired['int | None'],
@@ -494,6 +504,7 @@ Merchant = TypedDict("Merchant", {
     "received": 'int',
     "refunded": 'int',
     "status": 'str',
+    "transferred": NotRequired['int | None'],
 })
 
 MerchantFloat = TypedDict("MerchantFloat", {
@@ -867,6 +878,14 @@ NewWriteOff = TypedDict("NewWriteOff", {
     "amount": 'int',
     "currency": 'str',
     "written_off_before": 'int',
+})
+
+OpenEscrow = TypedDict("OpenEscrow", {
+    "currency": 'str',
+    "id": 'str',
+    "payee": 'str',
+    "remaining": 'int',
+    "until": 'str',
 })
 
 OpenReset = TypedDict("OpenReset", {
@@ -1252,6 +1271,7 @@ SchemeList = TypedDict("SchemeList", {
 ScreeningHit = TypedDict("ScreeningHit", {
     "customer": NotRequired['str | None'],
     "decision": NotRequired['Decision'],
+    "effects": NotRequired['HitEffects'],
     "found": 'str',
     "id": 'str',
     "listed": 'ListedParty',

@@ -295,6 +295,15 @@ export interface HeadroomQuarter {
     lowest: bigint;
     start: string;
 }
+export interface HitEffects {
+    account?: string | null;
+    account_status?: string | null;
+    escrows: Array<OpenEscrow>;
+    escrows_missing: boolean;
+    frozen_by?: string | null;
+    stops_account: boolean;
+    transfers: Array<string>;
+}
 export interface Hold {
     amount: bigint;
     captured?: bigint | null;
@@ -429,6 +438,7 @@ export interface Merchant {
     received: bigint;
     refunded: bigint;
     status: string;
+    transferred?: bigint | null;
 }
 export interface MerchantFloat {
     float_low_mark?: bigint;
@@ -760,6 +770,13 @@ export interface NewWriteOff {
     amount: bigint;
     currency: string;
     written_off_before: bigint;
+}
+export interface OpenEscrow {
+    currency: string;
+    id: string;
+    payee: string;
+    remaining: bigint;
+    until: string;
 }
 export interface OpenReset {
     allowed_from_ms: number;
@@ -1096,6 +1113,7 @@ export interface SchemeList {
 export interface ScreeningHit {
     customer?: string | null;
     decision?: Decision;
+    effects?: HitEffects;
     found: string;
     id: string;
     listed: ListedParty;

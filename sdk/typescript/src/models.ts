@@ -1,6 +1,6 @@
 // Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
 
-export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max", "debt", "limit", "written_off", "written_off_before"]);
+export const AMOUNTS = new Set(["fee_max", "blocked_amount", "paid_today", "paid_this_month", "received_today", "received_this_month", "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target", "limit_amount", "send_amount", "receive_amount", "receive_max", "debt", "limit", "written_off", "written_off_before", "transferred"]);
 
 export interface AccountTexts {
   description?: string | null;
@@ -343,6 +343,16 @@ export interface HeadroomQuarter {
   start: string;
 }
 
+export interface HitEffects {
+  account?: string | null;
+  account_status?: string | null;
+  escrows: Array<OpenEscrow>;
+  escrows_missing: boolean;
+  frozen_by?: string | null;
+  stops_account: boolean;
+  transfers: Array<string>;
+}
+
 export interface Hold {
   amount: bigint;
   captured?: bigint | null;
@@ -492,6 +502,7 @@ export interface Merchant {
   received: bigint;
   refunded: bigint;
   status: string;
+  transferred?: bigint | null;
 }
 
 export interface MerchantFloat {
@@ -865,6 +876,14 @@ export interface NewWriteOff {
   amount: bigint;
   currency: string;
   written_off_before: bigint;
+}
+
+export interface OpenEscrow {
+  currency: string;
+  id: string;
+  payee: string;
+  remaining: bigint;
+  until: string;
 }
 
 export interface OpenReset {
@@ -1250,6 +1269,7 @@ export interface SchemeList {
 export interface ScreeningHit {
   customer?: string | null;
   decision?: Decision;
+  effects?: HitEffects;
   found: string;
   id: string;
   listed: ListedParty;
