@@ -19,8 +19,7 @@ const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 fn watched_cluster() -> Cluster {
     let cluster = Cluster::up(&[SMALL, &["--alerts"]].concat());
     let config = cluster.path().join("observer/config.toml");
-    let rules =
-        "payers = 3\nlimits = ['GBP=10.00']\nminimums = ['GBP=0']\npass_minimums = ['GBP=20.00']\n";
+    let rules = "payers = 3\nlimits = ['GBP=10.00']\npass_minimums = ['GBP=20.00']\n";
     std::fs::write(&config, std::fs::read_to_string(&config).expect("read") + rules)
         .expect("written");
     cluster.signal("observer", Signal::SIGKILL);

@@ -32,9 +32,8 @@ impl Amounts {
             let unit = 10_u128.saturating_pow(asset.scale.into());
             let whole = |units: u128| Amount::new(units.saturating_mul(unit));
             let pass_min = of(&settings.pass_minimums)?.into_iter().min();
-            // Release 0.3 has only `pass_minimums`. A low one shows that small sums matter.
-            let built_in = whole(MEAN_MIN_UNITS);
-            let mean_default = pass_min.map_or(built_in, |it| it.min(built_in));
+            // Release 0.3 has only `pass_minimums`. A currency that is set up with it gets no guessed amount.
+            let mean_default = whole(if pass_min.is_some() { 0 } else { MEAN_MIN_UNITS });
             let of_asset = OfAsset {
                 asset: asset.clone(),
                 limits: of(&settings.limits)?,

@@ -43,7 +43,7 @@ pub struct AlertSettings {
     #[serde(default)]
     pub pass_minimums: Vec<CurrencyAmount>,
     /// Many payers and cycles count from this amount per payer or transfer, such as `["GBP=100.00"]`. In other
-    /// currencies it is 100 whole units, or the amount in `pass_minimums` if that is less.
+    /// currencies it is 100 whole units, or 0 if `pass_minimums` names the currency.
     #[serde(default)]
     pub minimums: Vec<CurrencyAmount>,
     /// The most transfers of a cycle. With 0, cycles raise no alert.

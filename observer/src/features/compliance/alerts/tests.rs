@@ -47,14 +47,12 @@ fn a_minimum_is_the_stated_one_or_follows_from_the_currency() {
         (json!({}), 0, 100),
         (json!({}), 9, 100_000_000_000),
         (json!({"minimums": ["GBP=5.00"], "pass_minimums": ["GBP=9.00"]}), 2, 500),
-        (json!({"pass_minimums": ["GBP=9.00"]}), 2, 900),
-        (json!({"pass_minimums": ["GBP=500.00"]}), 2, 10_000),
         (json!({"cycle_length_max": 0}), 2, 100_000),
     ] {
         assert_eq!([least - 1, least].map(|it| flagged(section.clone(), scale, it)), [0, 1]);
     }
     assert_eq!(flagged(json!({"minimums": ["GBP=0"]}), 2, 1), 1);
-    assert_eq!(flagged(json!({"pass_minimums": ["GBP=0"]}), 2, 1), 1);
+    assert_eq!(flagged(json!({"pass_minimums": ["GBP=9.00"]}), 2, 1), 1);
     for wrong in ["EUR=1.00", "GBP=1.0"] {
         let error = cycle(json!({"minimums": [wrong]}), 2, 1, 0).err().unwrap();
         assert!(error.to_string().contains(wrong), "{error}");
