@@ -51,7 +51,7 @@ impl<'a> Freezer<'a> {
                 return Ok(apply().await?);
             }
             if status == Frozen {
-                // The first note is for a lift that is under way, the second for a freeze.
+                // The first note is for a lift in progress, the second for a freeze.
                 let before = promptly(database.note_other_freeze(key)).await;
                 let applied = apply().await;
                 let after = promptly(database.note_other_freeze(key)).await;
