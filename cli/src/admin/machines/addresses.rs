@@ -221,18 +221,27 @@ async fn change(
     }
     if before.iter().any(|it| !after.contains(it) && ledger.process(it.name.as_str()).is_none()) {
         listing.commit(before).await?;
-        wait_until_followed(listing, hosts).await?;
+        let stays = |it: &ProcessView| !hosts.contains_key(machine_of_name(&it.name));
+        wait_until_followed(listing, |it| it.status.is_some() || stays(it)).await?;
     }
     listing.commit(&after).await?;
+    if after != before {
+        // A moved machine that starts now asks a majority of the nodes for its address, and only once.
+        wait_until_followed(listing, |it| serial_of(it).is_some()).await?;
+    }
     Ok(after)
 }
 
-async fn wait_until_followed(listing: &Listing<'_>, moving: &Hosts) -> Result<()> {
+fn serial_of(process: &ProcessView) -> Option<u64> {
+    process.status.as_ref()?.topology_serial
+}
+
+async fn wait_until_followed(
+    listing: &Listing<'_>,
+    counts: impl Fn(&ProcessView) -> bool,
+) -> Result<()> {
     let (serial, deadline) = (Some(listing.ledger().serial), Instant::now() + FOLLOW_WAIT);
-    let is_behind = |it: &&ProcessView| match &it.status {
-        Some(status) => status.topology_serial < serial,
-        None => !moving.contains_key(machine_of_name(&it.name)),
-    };
+    let is_behind = |it: &&ProcessView| counts(it) && serial_of(it) < serial;
     loop {
         let view = look_at_processes(listing.root).await?;
         let Some(behind) = view.active_processes().find(is_behind) else { return Ok(()) };
