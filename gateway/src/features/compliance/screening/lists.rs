@@ -166,9 +166,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let [sdn, alt] = ["sdn.csv", "alt.csv"].map(|it| folder.path().join(it));
         let row = |id: u32| format!("{id},\"LIND, Bo\",individual,TEST{}\r\n", ",-0- ".repeat(8));
-        let rows = |count: u32| (1..=count).map(row).collect::<String>();
+        let rows = |count: u32| (1..=count).map(row).collect::<String>() + "\x1a";
         fs::write(&sdn, rows(3)).unwrap();
-        fs::write(&alt, "1,1,aka,\"MANSUR, Karim\",-0- \r\n").unwrap();
+        fs::write(&alt, "1,1,aka,\"MANSUR, Karim\",-0- \r\n\x1a").unwrap();
         File::open(&sdn).unwrap().set_modified(UNIX_EPOCH).unwrap();
         let lists = vec![folder.path().to_owned()];
         let files = ListFiles::open(ScreeningSettings { lists, ..Default::default() }).unwrap();
@@ -184,7 +184,7 @@ mod tests {
             let (has_changed, failure) = reload(text);
             assert!(!has_changed && failure.as_ref().unwrap().contains(said), "{failure:?}");
         };
-        refuses(rows(3) + "4,\"LI", "cannot read");
+        refuses(row(1) + &row(2) + "3,\"LI", "cannot read");
         refuses(rows(1), "its entries");
         assert!(files.states(wall_clock())[0].is_stale);
         assert_eq!(reload(rows(3)), (false, None));
