@@ -90,6 +90,7 @@ impl UserChain {
     }
 
     /// A proxy, for changes.
+    #[inline(always)]
     pub(crate) fn proxy_mut(&mut self, number: u32) -> &mut Proxy {
         let proxy = self.proxies.row_mut(number);
         if proxy.waiting.is_some() {

@@ -165,6 +165,7 @@ impl AccountId {
     ///
     /// # Errors
     /// [`AccountIdError`] if the class does not exist or the slot is out of range.
+    #[inline]
     pub fn from_u128(raw: u128) -> Result<Self, AccountIdError> {
         let id = Self(raw);
         let class_byte = id.class_byte();

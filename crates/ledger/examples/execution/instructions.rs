@@ -28,11 +28,14 @@ const RELEASED_PAGES: usize = 16;
 const SEALING_BLOCKS: usize = 8;
 
 /// The cases, by name.
-const CASES: [(&str, fn()); 11] = [
+const CASES: [(&str, fn()); 14] = [
     ("execute", execute),
     ("cleared", cleared),
     ("policies", policies),
-    ("keyed", keyed),
+    ("keyed", || with_terms(terms::keys)),
+    ("holds", || with_terms(terms::holds)),
+    ("captures", || with_terms(terms::captures)),
+    ("splits", || with_terms(terms::splits)),
     ("keyed-full", || keyed_full(false)),
     ("keyed-full-alias", || keyed_full(true)),
     ("transactions", transactions),
@@ -103,16 +106,17 @@ fn policies() {
     });
 }
 
-/// A block of new payments, each with a key of its own.
-fn keyed() {
+/// A block of new payments, each with terms of its own.
+fn with_terms(body: fn(&mut World) -> Body) {
     let mut world = World::user_chain(ACCOUNTS, MERCHANTS);
-    let body = terms::keys(&mut world);
+    let body = body(&mut world);
     counted(&mut || {
-        assert_committed(&world.run(&body));
+        let receipts = world.run(&body).outcomes.receipts;
+        assert!(receipts.iter().all(|it| !it.code.is_refused() && !it.replay));
     });
 }
 
-/// Such blocks as a busy replica runs them: the table of keys is full, older keys are on disk, pages
+/// Keyed blocks as a busy replica runs them: the table of keys is full, older keys are on disk, pages
 /// are sealed, and a state root follows.
 fn keyed_full(has_alias: bool) {
     let mut world = World::user_chain(ACCOUNTS, MERCHANTS);

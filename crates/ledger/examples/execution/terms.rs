@@ -106,11 +106,11 @@ pub fn rides(world: &mut World) -> Body {
     body
 }
 
-fn holds(world: &mut World) -> Body {
+pub fn holds(world: &mut World) -> Body {
     with_terms(world, |_, _| Terms::new(None, Purpose::Hold { duration_ms: DAY_MS }))
 }
 
-fn captures(world: &mut World) -> Body {
+pub fn captures(world: &mut World) -> Body {
     let held = holds(world);
     world.run(&held);
     with_terms(world, |index, capture| {
@@ -120,7 +120,7 @@ fn captures(world: &mut World) -> Body {
     })
 }
 
-fn splits(world: &mut World) -> Body {
+pub fn splits(world: &mut World) -> Body {
     let platforms = world.merchants[..3].to_vec();
     with_terms(world, |_, first| {
         let others = platforms.iter().filter(|merchant| **merchant != first.credit).take(2);

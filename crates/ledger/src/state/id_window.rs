@@ -217,6 +217,7 @@ impl IdWindow {
     }
 
     /// The bucket of an id, for a new entry.
+    #[inline(always)]
     fn open_bucket(&mut self, id: PaymentId) -> Option<&mut Bucket> {
         let (number, bucket) = if self.newest_for(id).is_some() {
             self.buckets.last_entry().map(|it| (*it.key(), it.into_mut()))?
@@ -252,6 +253,7 @@ impl IdWindow {
         TimeMs::new(bucket.saturating_mul(self.bucket_ms))
     }
 
+    #[inline(always)]
     fn find(&self, id: PaymentId) -> Option<Entry> {
         self.bucket(id)?.find(id)
     }

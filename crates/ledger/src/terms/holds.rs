@@ -5,8 +5,7 @@
 
 mod escrow;
 mod moving;
-
-use std::collections::BTreeMap;
+mod payers;
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::terms::{Escrow, Leg};
@@ -20,6 +19,7 @@ pub(crate) use self::escrow::Approvers;
 pub(crate) use self::moving::MovingEscrow;
 
 use self::escrow::EscrowRow;
+use self::payers::Payers;
 use super::splits::legs_of;
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
@@ -75,15 +75,6 @@ pub(crate) struct Holds {
     pub(crate) escrows: ExpiringTable<EscrowRow>,
 }
 
-/// Derived from the table and the reserved fees. Payers are row numbers of accounts.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Payers {
-    /// Only sums above zero.
-    held: BTreeMap<u32, u128>,
-    /// Whether a payer is in `held`. Payments of all other payers read only this.
-    bits: Vec<u64>,
-}
-
 impl Entry for Hold {
     /// Payer and id. Payers from different chains may have used the same id.
     type Key = (u128, u128);
@@ -99,33 +90,6 @@ impl Entry for Hold {
 
     fn institution(&self) -> InstitutionId {
         self.payer.institution()
-    }
-}
-
-impl Payers {
-    #[inline]
-    fn has_holds(&self, payer: u32) -> bool {
-        self.bits.get(payer as usize / 64).is_some_and(|word| word >> (payer % 64) & 1 == 1)
-    }
-
-    fn held(&self, payer: u32) -> u128 {
-        self.held.get(&payer).copied().unwrap_or(0)
-    }
-
-    fn set_held(&mut self, payer: u32, held: u128) {
-        let (word, bit) = (payer as usize / 64, 1 << (payer % 64));
-        self.bits.resize(self.bits.len().max(word + 1), 0);
-        if held == 0 {
-            self.held.remove(&payer);
-            self.bits[word] &= !bit;
-        } else {
-            self.held.insert(payer, held);
-            self.bits[word] |= bit;
-        }
-    }
-
-    fn add(&mut self, payer: u32, hold: &Hold) {
-        self.set_held(payer, self.held(payer) + hold.remaining.get());
     }
 }
 
@@ -205,7 +169,7 @@ impl Core {
         let Payment { id, debit: payer, credit: merchant, asset, amount, .. } = *payment;
         let hold = Hold { id, payer, merchant, asset, amount, remaining: amount, until };
         self.terms.holds.table.insert(hold);
-        self.terms.holds.payers.add(row, &hold);
+        self.terms.holds.payers.add(row, amount);
         Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into()))
     }
 
@@ -293,7 +257,7 @@ impl Core {
         let payer = self.covering_payer(payers, &hold).filter(|_| table.get(hold.key()).is_none());
         let Some(payer) = payer else { return false };
         self.terms.holds.table.insert(hold);
-        self.terms.holds.payers.add(payer, &hold);
+        self.terms.holds.payers.add(payer, hold.remaining);
         self.move_reservation(&hold, true);
         true
     }
@@ -306,18 +270,18 @@ impl Core {
     /// Whether every hold is covered by its payer's balance and counted in its sum.
     pub(crate) fn are_holds_consistent(&self) -> bool {
         let known = &self.terms.holds.payers;
-        self.derived_payers().is_some_and(|it| it.held == known.held)
+        self.derived_payers().is_some_and(|it| it.sums().eq(known.sums()))
     }
 
     fn derived_payers(&self) -> Option<Payers> {
         let mut payers = Payers::default();
         for hold in self.terms.holds.table.iter().filter(|hold| !self.is_detached(hold)) {
-            payers.add(self.covering_payer(&payers, hold)?, hold);
+            payers.add(self.covering_payer(&payers, hold)?, hold.remaining);
         }
         for fee in self.compliance.reserved_fees() {
             let covers = |payer: &u32| fee.amount <= self.available(&payers, *payer);
             let payer = self.accounts.find(fee.debit).filter(covers)?;
-            payers.set_held(payer, payers.held(payer) + fee.amount.get());
+            payers.add(payer, fee.amount);
         }
         self.terms.holds.are_escrows_valid().then_some(payers)
     }

@@ -32,6 +32,7 @@ impl ChainState {
 }
 
 /// All legs as payments to different merchants, under unused ids.
+#[inline(always)]
 pub(super) fn legs_of(
     core: &Core,
     first: &Payment,

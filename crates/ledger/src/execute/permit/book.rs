@@ -66,19 +66,15 @@ impl UserChain {
             self.send_legs(TOKEN, core, peer, legs.all);
         }
         let detail = ExchangeStep::Accepted.to_detail(submitted);
-        let all = legs.all.iter().enumerate().map(|(index, leg)| (index, leg, detail));
-        let own = all.clone().find(|it| it.1.id == submitted);
-        let all = own.into_iter().chain(all.filter(|it| it.1.id != submitted));
-        post_legs(
-            core,
-            block,
-            (submitted, legs.fingerprint),
-            all,
-            |core, block, index, position| {
-                let rows = self.rows_of_exchange_leg(core, &legs.all[index], peer).expect(CHECKED);
-                self.post(core, block, rows, legs.all[index].amount, position)
-            },
-        )
+        let own = legs.all.iter().find(|it| it.id == submitted);
+        let mut booked = BookedLegs::new(submitted, legs.fingerprint);
+        for leg in own.into_iter().chain(legs.all.iter().filter(|it| it.id != submitted)) {
+            let rows = self.rows_of_exchange_leg(core, leg, peer).expect(CHECKED);
+            let at = booked.position(block, leg);
+            let receipt = self.post(core, block, rows, leg.amount, at);
+            booked.record(core, block, (leg, at), Receipt { detail, ..receipt });
+        }
+        booked.receipt()
     }
 
     /// Debits one row, credits the other, and adds the entry at `position` to both histories.
@@ -128,27 +124,43 @@ impl UserChain {
     }
 }
 
-/// Posts legs in the given order, each with its index for `post` and the detail of its receipt. Returns
-/// the receipt of the submitted one. The others become the block's next late outcomes, under ids of their own.
-pub(super) fn post_legs<'a>(
-    core: &mut Core,
-    block: &mut Block,
-    (submitted, fingerprint): (PaymentId, Fingerprint),
-    legs: impl Iterator<Item = (usize, &'a Payment, Amount)>,
-    mut post: impl FnMut(&mut Core, &Block, usize, Position) -> Receipt,
-) -> Receipt {
-    let mut own = None;
-    for (index, leg, detail) in legs {
-        if leg.id == submitted {
-            own = Some(Receipt { detail, ..post(core, block, index, block.position()) });
-            continue;
-        }
-        let (position, content) = (block.late_position(), fingerprint.of_further_legs());
-        let receipt = post(core, block, index, position);
-        core.window.insert(leg.id, content, receipt.code, position, None);
-        block.record_late(leg.into(), Receipt { detail, ..receipt });
+/// Keeps the receipt of the submitted leg. The others become the block's next late outcomes, under ids
+/// of their own.
+pub(super) struct BookedLegs {
+    submitted: PaymentId,
+    further_content: Fingerprint,
+    own: Option<Receipt>,
+}
+
+impl BookedLegs {
+    pub(super) const fn new(submitted: PaymentId, content: Fingerprint) -> Self {
+        Self { submitted, further_content: content.of_further_legs(), own: None }
     }
-    own.expect("one leg is the submitted payment")
+
+    #[inline(always)]
+    pub(super) fn position(&self, block: &Block, leg: &Payment) -> Position {
+        if leg.id == self.submitted { block.position() } else { block.late_position() }
+    }
+
+    #[inline(always)]
+    pub(super) fn record(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        (leg, position): (&Payment, Position),
+        receipt: Receipt,
+    ) {
+        if leg.id == self.submitted {
+            self.own = Some(receipt);
+        } else {
+            core.window.insert(leg.id, self.further_content, receipt.code, position, None);
+            block.record_late(leg.into(), receipt);
+        }
+    }
+
+    pub(super) const fn receipt(self) -> Receipt {
+        self.own.expect("one leg is the submitted payment")
+    }
 }
 
 /// Adds to one total of an account. Returns the position of the previous entry in its history.

@@ -19,14 +19,17 @@ use std::borrow::Cow;
 
 use tributary_chain::terms::Funding;
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, Link, OutcomeCode, PaymentId, PaymentKind, Position, Receipt};
+use tributary_types::{
+    AccountId, Amount, Link, OutcomeCode, PaymentId, PaymentKind, Position, Receipt,
+};
 
 use self::funds::Purse;
-use super::book::post_legs;
+use super::book::BookedLegs;
 use super::hf::HfPermit;
 use super::{Form, Row, Rows, TOKEN};
 use crate::execute::block::Block;
-use crate::execute::payment::PaymentContext;
+use crate::execute::party::{Party, PartyRow as _};
+use crate::execute::payment::{PaymentContext, RowHints};
 use crate::features::compliance::{PolicyInput, TransactionWrites, sum_of};
 use crate::ledger::ChainState;
 use crate::refusal::Refusal;
@@ -37,34 +40,35 @@ use crate::user::UserChain;
 
 /// Proves that all legs have passed their checks.
 #[must_use = "the legs have left their holds and taken their headroom, so they must be booked"]
-pub(crate) struct TransactionPermit {
+pub(crate) struct TransactionPermit<'a> {
     id: PaymentId,
     /// Links each requested leg to the transaction.
     link: Link,
     /// Whether its only leg gives a top-up back.
     pays_issuer: bool,
-    /// One for each account.
+    /// In the order of booking.
+    postings: Vec<Posting<'a>>,
+    /// One for each account, if the legs were covered one by one.
     purses: Vec<Purse>,
     /// In the order of booking.
-    postings: Vec<Posting>,
+    loans: Vec<Loan>,
     writes: TransactionWrites,
 }
 
-/// A requested leg, or a loan for the next one.
+/// A requested leg.
 #[derive(Clone, Copy)]
-struct Posting {
-    payment: Payment,
-    /// Places among the purses.
-    payer: usize,
-    payee: usize,
-    /// `None` for a loan.
-    funding: Option<Funding>,
+struct Posting<'a> {
+    payment: &'a Payment,
+    rows: Rows,
+    is_held: bool,
+    on_credit: bool,
 }
 
-impl Posting {
-    const fn is_held(&self) -> bool {
-        matches!(self.funding, Some(Funding::Hold(_)))
-    }
+struct Loan {
+    /// The place of the posting that needs it, and is booked next.
+    before: usize,
+    payment: Payment,
+    rows: Rows,
 }
 
 impl ChainState {
@@ -72,15 +76,16 @@ impl ChainState {
     ///
     /// # Errors
     /// [`Refusal`]. No money has moved, but a lack of headroom or float is recorded to request more.
-    pub(crate) fn permit_transaction(
+    #[inline(always)]
+    pub(crate) fn permit_transaction<'a>(
         &mut self,
         core: &mut Core,
         block: &Block,
         context: &PaymentContext<'_>,
         form: Form<'_>,
-        legs: &[Payment],
+        legs: &'a [Payment],
         holds: &[(Hold, Amount)],
-    ) -> Result<TransactionPermit, Refusal> {
+    ) -> Result<TransactionPermit<'a>, Refusal> {
         let Payment { id, kind, .. } = *context.payment;
         let link = match form {
             Form::General(terms) if terms.reversal.is_some() => Link::ReversalIn(id),
@@ -91,8 +96,9 @@ impl ChainState {
             id,
             link,
             pays_issuer: kind == PaymentKind::Redeem,
-            purses: Vec::with_capacity(legs.len() + 1),
             postings: Vec::with_capacity(legs.len()),
+            purses: Vec::new(),
+            loans: Vec::new(),
             writes: TransactionWrites::default(),
         };
         permit.add_legs(self, core, context, form, legs, holds.first().map(|it| &it.0))?;
@@ -100,8 +106,8 @@ impl ChainState {
         // A hold has passed the policies, and has reserved its headroom.
         let mut unheld = Cow::Borrowed(legs);
         if !holds.is_empty() {
-            let others = permit.postings.iter().filter(|it| !it.is_held());
-            unheld = Cow::Owned(others.map(|it| it.payment).collect::<Vec<_>>());
+            let others = permit.postings.iter().filter(|it| !it.is_held);
+            unheld = Cow::Owned(others.map(|it| *it.payment).collect::<Vec<_>>());
         }
         match (form, self) {
             (Form::General(terms), chain) => {
@@ -125,32 +131,37 @@ impl ChainState {
     }
 
     /// Books the legs with their loans, then the fees. Returns the receipt of the submitted leg.
+    #[inline(always)]
     pub(crate) fn book_transaction(
         &mut self,
         core: &mut Core,
         block: &mut Block,
-        permit: TransactionPermit,
+        permit: TransactionPermit<'_>,
         content: Fingerprint,
     ) -> Receipt {
-        let TransactionPermit { id, link, pays_issuer, purses, postings, writes } = permit;
+        let TransactionPermit { id, link, pays_issuer, postings, purses, loans, writes } = permit;
+        let unheld = link.to_detail();
         // The legs of a capture keep their released link.
-        let held =
-            if let Link::LegOf(_) = link { link.to_detail() } else { Link::held_leg_detail(id) };
-        let legs = postings.iter().enumerate().map(|(index, it)| match it.funding {
-            Some(Funding::Hold(_)) => (index, &it.payment, held),
-            Some(_) => (index, &it.payment, link.to_detail()),
-            None => (index, &it.payment, Link::Loan(id).to_detail()),
-        });
-        let receipt = post_legs(core, block, (id, content), legs, |core, block, index, at| {
-            let Posting { payment, payer, payee, .. } = &postings[index];
-            self.post(core, block, (purses[*payer].row, purses[*payee].row), payment.amount, at)
-        });
+        let held = if let Link::LegOf(_) = link { unheld } else { Link::held_leg_detail(id) };
+        let mut booked = BookedLegs::new(id, content);
+        for (place, leg) in postings.iter().enumerate() {
+            if let Some(loan) = loans.iter().find(|it| it.before == place) {
+                let at = booked.position(block, &loan.payment);
+                let receipt = self.post(core, block, loan.rows, loan.payment.amount, at);
+                let detail = Link::Loan(id).to_detail();
+                booked.record(core, block, (&loan.payment, at), Receipt { detail, ..receipt });
+            }
+            let at = booked.position(block, leg.payment);
+            let receipt = self.post(core, block, leg.rows, leg.payment.amount, at);
+            let detail = if leg.is_held { held } else { unheld };
+            booked.record(core, block, (leg.payment, at), Receipt { detail, ..receipt });
+        }
         if let Self::User(user) = self {
             user.write_for_transaction(TOKEN, core, block, writes);
             let spent = purses.iter().filter(|it| it.from_float > 0);
             user.spend_grants(core, block, spent.map(|it| (it.id, Amount::new(it.from_float))));
         }
-        for Posting { payment, .. } in postings.iter().filter(|it| it.is_held()) {
+        for Posting { payment, .. } in postings.iter().filter(|it| it.is_held) {
             core.compliance.exclude_from_limits(payment.debit, payment.amount);
         }
         for borrower in purses.iter().filter(|it| it.borrowed > 0) {
@@ -160,9 +171,29 @@ impl ChainState {
             }
             core.add_debt(borrower.row.number(), borrower.id, borrowed, block.time);
         }
-        receipt
+        booked.receipt()
     }
 
+    /// `None` if the chain has no such account, or only a pointer. `hint` is its probable row.
+    #[inline(always)]
+    fn find_party(&self, core: &Core, id: AccountId, hint: Option<u32>) -> Option<(Row, Party)> {
+        match self {
+            _ if !id.is_merchant() => {
+                let row = core.accounts.debit_row(id, hint).ok()?;
+                Some((Row::Account(row), core.accounts.row(row).party()))
+            }
+            Self::Hf(hf) => {
+                let row = hf.merchants.find(id)?;
+                Some((Row::Proxy(row), hf.merchants.row(row).party()))
+            }
+            Self::User(user) => {
+                let row = user.proxies.find_with_hint(id, hint)?;
+                Some((Row::Proxy(row), user.proxies.row(row).party()))
+            }
+        }
+    }
+
+    #[inline(always)]
     fn post(
         &mut self,
         core: &mut Core,
@@ -178,31 +209,48 @@ impl ChainState {
     }
 }
 
-impl TransactionPermit {
+impl<'a> TransactionPermit<'a> {
     /// Checks the parties of all legs. In a split, they all draw on `hold` if there is one.
+    #[inline(always)]
     fn add_legs(
         &mut self,
         chain: &ChainState,
         core: &Core,
         context: &PaymentContext<'_>,
         form: Form<'_>,
-        legs: &[Payment],
+        legs: &'a [Payment],
         hold: Option<&Hold>,
     ) -> Result<(), Refusal> {
-        if let Form::Split = form {
-            let payer = Purse::find(chain, core, legs[0].debit, context.row_hints.debit);
-            self.purses.push(payer.ok_or(OutcomeCode::UnknownDebitAccount)?);
-        }
+        let mut last_payer = None;
         for (place, leg) in legs.iter().enumerate() {
             let funding = match form {
                 Form::General(terms) => terms.legs[place].funding,
                 Form::Split => hold.map_or(Funding::Balance, |it| Funding::Hold(it.id)),
             };
-            let posting = self.posting(chain, core, leg, Some(funding))?;
-            if let (Form::Split, ChainState::User(user)) = (form, chain) {
-                user.check_credit(core, self.purses[posting.payee].row, leg.amount)?;
+            // Another leg's accounts may be in other tables.
+            let hints = if leg.id == self.id { context.row_hints } else { RowHints::default() };
+            let (from, mut payer) = match last_payer {
+                Some((id, found)) if id == leg.debit => found,
+                _ => (chain.find_party(core, leg.debit, hints.debit))
+                    .ok_or(OutcomeCode::UnknownDebitAccount)?,
+            };
+            last_payer = Some((leg.debit, (from, payer)));
+            let payee = chain.find_party(core, leg.credit, hints.credit);
+            let (to, payee) = payee.ok_or(OutcomeCode::UnknownCreditAccount)?;
+            // A freeze would give the payer's institution a veto against the keys of an escrow. Nor
+            // does it stop the return of a top-up, which the bank has taken back already.
+            if self.pays_issuer
+                || matches!(funding, Funding::Hold(id) if core.is_escrow(leg.debit, id))
+            {
+                payer = payer.unfrozen();
             }
-            self.postings.push(posting);
+            core.check_parties(leg, Some(payer), Some(payee))?;
+            if let (Form::Split, ChainState::User(user)) = (form, chain) {
+                user.check_credit(core, to, leg.amount)?;
+            }
+            let (is_held, on_credit) =
+                (matches!(funding, Funding::Hold(_)), funding == Funding::Credit);
+            self.postings.push(Posting { payment: leg, rows: (from, to), is_held, on_credit });
         }
         Ok(())
     }
@@ -226,7 +274,10 @@ impl TransactionPermit {
         if has_policies && !self.pays_issuer {
             // A loan counts as received. Else a loan and a write-off would pass the payee's limits.
             for borrower in self.purses.iter().filter(|it| it.borrowed > 0) {
-                let all = self.postings.iter().map(|it| it.payment);
+                let all = self.postings.iter().enumerate().flat_map(|(place, leg)| {
+                    let loan = self.loans.iter().find(|it| it.before == place);
+                    loan.map(|it| it.payment).into_iter().chain([*leg.payment])
+                });
                 let income: Vec<_> = all.filter(|it| it.credit == borrower.id).collect();
                 chain.income_policies(TOKEN, core, block, context, &income, &mut self.writes)?;
             }
@@ -239,6 +290,7 @@ impl TransactionPermit {
     }
 
     /// The only payer receives and borrows nothing, so the checks of one payment cover all legs.
+    #[inline(always)]
     fn cover_sum(
         &mut self,
         user: &UserChain,
@@ -247,8 +299,8 @@ impl TransactionPermit {
         context: &PaymentContext<'_>,
         legs: &[Payment],
     ) -> Result<(), Refusal> {
-        let (own, payer) = (context.payment, self.purses[0].row.number());
-        if self.postings[0].is_held() {
+        let (own, payer) = (context.payment, self.postings[0].rows.0.number());
+        if self.postings[0].is_held {
             core.accounts.row(payer).debits_after(sum_of(legs))?;
             return if core.is_hold_paused(own) { Err(core.refuse_paused(own)) } else { Ok(()) };
         }
@@ -262,33 +314,11 @@ impl TransactionPermit {
         Ok(())
     }
 
-    /// Finds and checks both parties of a leg or loan.
-    fn posting(
-        &mut self,
-        chain: &ChainState,
-        core: &Core,
-        leg: &Payment,
-        funding: Option<Funding>,
-    ) -> Result<Posting, Refusal> {
-        let payer = self.purse(chain, core, leg.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
-        let payee = self.purse(chain, core, leg.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
-        // The bank has taken the top-up back already, so a freeze stops neither this leg nor its loan.
-        if leg.kind == PaymentKind::Redeem {
-            self.purses[payer].party = self.purses[payer].party.unfrozen();
-        }
-        let mut party = self.purses[payer].party;
-        // A freeze would give the payer's institution a veto against the keys of an escrow.
-        if matches!(funding, Some(Funding::Hold(id)) if core.is_escrow(leg.debit, id)) {
-            party = party.unfrozen();
-        }
-        core.check_parties(leg, Some(party), Some(self.purses[payee].party))?;
-        Ok(Posting { payment: *leg, payer, payee, funding })
-    }
-
+    #[inline(always)]
     fn check_owners(&self, core: &Core, context: &PaymentContext<'_>) -> Result<(), Refusal> {
         let (alone, mut verified) = (PaymentContext { is_signed_jointly: false, ..*context }, None);
-        for posting in self.postings.iter().filter(|it| !it.is_held()) {
-            let Row::Account(row) = self.purses[posting.payer].row else { continue };
+        for posting in self.postings.iter().filter(|it| !it.is_held) {
+            let Row::Account(row) = posting.rows.0 else { continue };
             let payer = core.accounts.row(row);
             // A joint signature is that of one account's signers.
             let has_signed = context.is_signed_jointly && payer.id == context.payment.debit;

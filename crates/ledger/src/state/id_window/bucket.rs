@@ -61,6 +61,7 @@ impl Bucket {
     }
 
     /// Appends an entry for an id that is not in the bucket. `None` if it does not fit.
+    #[inline(always)]
     pub(super) fn push_new(&mut self, entry: &Entry, vacancy: Option<Vacancy>) -> Option<()> {
         let (id, row) = (self.entries.pack_id(entry.id)?, self.next_row());
         self.entries.push(id, entry)?;

@@ -3,12 +3,10 @@
 //! Each leg must be covered in its turn, so no history shows a balance below zero.
 
 use tributary_chain::AccountStatus;
-use tributary_chain::terms::Funding;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Reference};
 
-use super::{Posting, TransactionPermit};
-use crate::execute::party::{Party, PartyRow as _};
+use super::{Loan, Posting, TransactionPermit};
 use crate::execute::permit::{Row, fits};
 use crate::ledger::ChainState;
 use crate::refusal::{Refusal, ensure};
@@ -21,7 +19,7 @@ use crate::user::UserChain;
 pub(super) struct Purse {
     pub(super) id: AccountId,
     pub(super) row: Row,
-    pub(super) party: Party,
+    status: AccountStatus,
     kind: PurseKind,
     /// What is not held. A proxy starts with none: what it lacks is added to `from_float`.
     money: u128,
@@ -43,34 +41,24 @@ enum PurseKind {
 }
 
 impl Purse {
-    /// `None` if the chain has no such account, or only a pointer. `hint` is a customer's probable row.
-    pub(super) fn find(
-        chain: &ChainState,
-        core: &Core,
-        id: AccountId,
-        hint: Option<u32>,
-    ) -> Option<Self> {
-        let (row, party, kind, money) = match chain {
-            _ if !id.is_merchant() => {
-                let row = core.accounts.debit_row(id, hint).ok()?;
-                let party = core.accounts.row(row).party();
-                (Row::Account(row), party, PurseKind::Home, core.unheld(row).get())
+    fn new(chain: &ChainState, core: &Core, id: AccountId, row: Row) -> Self {
+        let (status, kind, money) = match (chain, row) {
+            (_, Row::Account(row) | Row::Control(row)) => {
+                (core.accounts.row(row).status, PurseKind::Home, core.unheld(row).get())
             }
-            ChainState::Hf(hf) => {
-                let row = hf.merchants.find(id)?;
+            (ChainState::Hf(hf), Row::Proxy(row)) => {
                 let merchant = hf.merchants.row(row);
-                (Row::Proxy(row), merchant.party(), PurseKind::Home, merchant.available().get())
+                (merchant.status, PurseKind::Home, merchant.available().get())
             }
-            ChainState::User(user) => {
-                let row = user.proxies.find(id)?;
+            (ChainState::User(user), Row::Proxy(row)) => {
                 let proxy = user.proxies.row(row);
                 let is_under_order = proxy.float == GRANTS_ONLY;
                 let kind = if is_under_order { PurseKind::GrantsOnly } else { PurseKind::Proxy };
-                (Row::Proxy(row), proxy.party(), kind, 0)
+                (proxy.status, kind, 0)
             }
         };
         let (from_float, borrowed, received, paid, on_credit) = (0, 0, 0, 0, true);
-        Some(Self { id, row, party, kind, money, from_float, borrowed, received, paid, on_credit })
+        Self { id, row, status, kind, money, from_float, borrowed, received, paid, on_credit }
     }
 
     fn debt(&self, core: &Core) -> Amount {
@@ -79,7 +67,7 @@ impl Purse {
 
     /// For a payer that lacks money. A closed merchant can spend what it has, but cannot borrow.
     fn check_borrower(&self, on_credit: bool) -> Result<(), Refusal> {
-        let is_closed = self.party.status == AccountStatus::Closed;
+        let is_closed = self.status == AccountStatus::Closed;
         ensure(!(on_credit && is_closed), OutcomeCode::DebitAccountClosed)
     }
 
@@ -94,48 +82,67 @@ impl Purse {
     }
 }
 
-impl TransactionPermit {
-    /// The place of the account's purse. Each account is looked up once.
-    pub(super) fn purse(
-        &mut self,
-        chain: &ChainState,
-        core: &Core,
-        id: AccountId,
-    ) -> Option<usize> {
-        self.purses.iter().position(|it| it.id == id).or_else(|| {
-            self.purses.push(Purse::find(chain, core, id, None)?);
-            Some(self.purses.len() - 1)
+impl TransactionPermit<'_> {
+    /// The place of the account's purse.
+    fn purse(&mut self, chain: &ChainState, core: &Core, id: AccountId, row: Row) -> usize {
+        self.purses.iter().position(|it| it.id == id).unwrap_or_else(|| {
+            self.purses.push(Purse::new(chain, core, id, row));
+            self.purses.len() - 1
         })
     }
 
+    /// The places of the payer's and the payee's purse.
+    fn purses_of(&mut self, chain: &ChainState, core: &Core, leg: Posting<'_>) -> (usize, usize) {
+        let Posting { payment, rows: (from, to), .. } = leg;
+        (self.purse(chain, core, payment.debit, from), self.purse(chain, core, payment.credit, to))
+    }
+
     pub(super) fn check_funds(&mut self, chain: &ChainState, core: &Core) -> Result<(), Refusal> {
-        let mut place = 0;
-        while let Some(&leg) = self.postings.get(place) {
+        self.purses.reserve(self.postings.len() + 1);
+        // The order of the purses decides which merchant a refusal names. Lenders come last.
+        let places =
+            (0..self.postings.len()).map(|it| self.purses_of(chain, core, self.postings[it]));
+        let places: Vec<_> = places.collect();
+        for (place, (payer, payee)) in places.into_iter().enumerate() {
+            let leg = self.postings[place];
             let need = leg.payment.amount.get().saturating_add(self.fees_due_with(place));
-            if !leg.is_held()
-                && let Err(short) = self.purses[leg.payer].check_free(core, need)
+            if !leg.is_held
+                && let Err(short) = self.purses[payer].check_free(core, need)
             {
-                self.purses[leg.payer].check_borrower(leg.funding == Some(Funding::Credit))?;
-                let loan = self.loan(core, &leg, need).ok_or(short)?;
+                self.purses[payer].check_borrower(leg.on_credit)?;
+                let loan = self.loan(core, leg, &self.purses[payer], need).ok_or(short)?;
                 // A debtor may have the money, which only a leg on credit can spend.
                 if !loan.amount.is_zero() {
-                    let posting = self.posting(chain, core, &loan, None).ok();
-                    let posting = posting
-                        .filter(|it| core.may_lend(&loan, self.purses[it.payer].party.status))
-                        .ok_or(short)?;
-                    self.purses[posting.payer]
-                        .check_free(core, loan.amount.get())
-                        .or(Err(short))?;
-                    self.apply(&posting, loan.amount.get());
-                    self.purses[leg.payer].borrowed += loan.amount.get();
-                    self.postings.insert(place, posting);
-                    place += 1;
+                    self.lend(chain, core, loan, place).ok_or(short)?;
                 }
             }
-            self.apply(&leg, need);
-            place += 1;
+            self.apply(leg, (payer, payee), need);
         }
         Ok(())
+    }
+
+    /// Adds a loan for the posting at `before`. `None` if the lender cannot pay it.
+    fn lend(
+        &mut self,
+        chain: &ChainState,
+        core: &Core,
+        loan: Payment,
+        before: usize,
+    ) -> Option<()> {
+        let (from, lender) = chain.find_party(core, loan.debit, None)?;
+        let (to, borrower) = chain.find_party(core, loan.credit, None)?;
+        // The bank has taken the top-up back already, so a freeze does not stop the loan for it.
+        let borrower = if self.pays_issuer { borrower.unfrozen() } else { borrower };
+        core.check_parties(&loan, Some(lender), Some(borrower)).ok()?;
+        core.may_lend(&loan, lender.status).then_some(())?;
+        let (rows, amount) = ((from, to), loan.amount.get());
+        let posting = Posting { payment: &loan, rows, is_held: false, on_credit: false };
+        let (payer, payee) = self.purses_of(chain, core, posting);
+        self.purses[payer].check_free(core, amount).ok()?;
+        self.apply(posting, (payer, payee), amount);
+        self.purses[payee].borrowed += amount;
+        self.loans.push(Loan { before, payment: loan, rows });
+        Some(())
     }
 
     /// A payer's fees are due with its last leg that has no hold.
@@ -143,34 +150,33 @@ impl TransactionPermit {
         let payer = self.postings[place].payment.debit;
         let fees = self.writes.fees().filter(|fee| fee.debit == payer);
         let sum = fees.fold(0, |sum: u128, fee| sum.saturating_add(fee.amount.get()));
-        let pays = |it: &Posting| it.payment.debit == payer && !it.is_held();
+        let pays = |it: &Posting<'_>| it.payment.debit == payer && !it.is_held;
         if sum > 0 && self.postings.iter().rposition(pays) == Some(place) { sum } else { 0 }
     }
 
     /// `None` if the leg asks for no credit, or its payer has too little.
-    fn loan(&self, core: &Core, leg: &Posting, need: u128) -> Option<Payment> {
-        if leg.funding != Some(Funding::Credit) {
+    fn loan(&self, core: &Core, leg: Posting<'_>, borrower: &Purse, need: u128) -> Option<Payment> {
+        if !leg.on_credit {
             return None;
         }
-        let borrower = &self.purses[leg.payer];
         let (credit, money, debt) = (borrower.id, Amount::new(borrower.money), borrower.debt(core));
         let (debit, amount) = core.loan_for(credit, Amount::new(need), money, debt)?;
         let kind = if credit.is_user() { PaymentKind::Payout } else { PaymentKind::Transfer };
-        let id = self.id.leg(u16::try_from(self.postings.len()).ok()?);
+        let id = self.id.leg(u16::try_from(self.postings.len() + self.loans.len()).ok()?);
         let (asset, reference) = (leg.payment.asset, Reference([0; 16]));
         Some(Payment { id, kind, debit, credit, asset, amount, reference })
     }
 
     /// Takes `need` from the payer, and gives the leg's amount to the payee.
-    fn apply(&mut self, leg: &Posting, need: u128) {
-        let payer = &mut self.purses[leg.payer];
+    fn apply(&mut self, leg: Posting<'_>, (payer, payee): (usize, usize), need: u128) {
+        let payer = &mut self.purses[payer];
         payer.paid = payer.paid.saturating_add(need);
-        if !leg.is_held() {
+        if !leg.is_held {
             payer.from_float += need.saturating_sub(payer.money);
             payer.money = payer.money.saturating_sub(need);
-            payer.on_credit &= leg.funding == Some(Funding::Credit);
+            payer.on_credit &= leg.on_credit;
         }
-        let (payee, amount) = (&mut self.purses[leg.payee], leg.payment.amount.get());
+        let (payee, amount) = (&mut self.purses[payee], leg.payment.amount.get());
         payee.received += amount;
         if payee.kind != PurseKind::GrantsOnly {
             payee.money = payee.money.saturating_add(amount);
@@ -181,8 +187,9 @@ impl TransactionPermit {
     pub(super) fn check_totals(&mut self, chain: &ChainState, core: &Core) -> Result<(), Refusal> {
         let fees: Vec<_> = self.writes.fees().map(|fee| (fee.credit, fee.amount.get())).collect();
         for (merchant, amount) in fees {
-            let place =
-                self.purse(chain, core, merchant).ok_or(OutcomeCode::UnknownCreditAccount)?;
+            let found = chain.find_party(core, merchant, None);
+            let (row, _) = found.ok_or(OutcomeCode::UnknownCreditAccount)?;
+            let place = self.purse(chain, core, merchant, row);
             self.purses[place].received = self.purses[place].received.saturating_add(amount);
         }
         for purse in &self.purses {
