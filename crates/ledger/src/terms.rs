@@ -17,6 +17,8 @@ mod transactions;
 
 use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
+use tributary_types::OutcomeCode;
+use tributary_types::payment::Payment;
 
 pub use self::holds::{AccountHolds, Hold};
 pub(crate) use self::holds::{Approvers, Holds, MovingEscrow};
@@ -26,9 +28,25 @@ pub use self::reversals::{reversal_account, reversible};
 pub(crate) use self::state::TermsState;
 pub(crate) use self::tags::KeyTags;
 
+use crate::execute::movement::Movement;
 use crate::execute::prepared::PreparedBatch;
+use crate::ledger::ChainState;
+use crate::refusal::Refusal;
 use crate::sealed::Read;
 use crate::state::Core;
+
+impl ChainState {
+    /// Checks that the payment's kind fits its accounts, and that this chain executes it.
+    fn check_movement(&self, core: &Core, payment: &Payment) -> Result<(), Refusal> {
+        match (Movement::of(payment)?, self) {
+            // The slot was checked before the id, and a migrated customer keeps its old issuer.
+            (Movement::User(_), Self::User(_)) if core.shape.has_moves() => Ok(()),
+            (Movement::User(it), Self::User(_)) => it.check_chain(payment, &core.rules),
+            (Movement::Hf(it), Self::Hf(_)) => it.check_chain(payment, &core.rules),
+            _ => Err(OutcomeCode::WrongChain.into()),
+        }
+    }
+}
 
 impl Core {
     /// Whether the chain's rules have all that these terms ask for.

@@ -9,9 +9,8 @@ use tributary_types::{AccountId, Amount, OutcomeCode, PaymentKind, Receipt};
 
 use super::transactions::{checked_legs, sponsored_party};
 use super::{KeptKey, KeyScope};
-use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
-use crate::ledger::{ChainState, Ledger};
+use crate::ledger::Ledger;
 use crate::limits::GROUP_ROWS_MAX;
 use crate::refusal::{Refusal, ensure};
 
@@ -55,13 +54,7 @@ impl Ledger {
             core.check_home(transaction.account)?;
             return Ok(sponsored_party(&transaction.legs[transaction.submitted()]));
         }
-        match (Movement::of(payment)?, &self.chain_state) {
-            // The slot was checked before the id, and a migrated customer keeps its old issuer.
-            (Movement::User(_), ChainState::User(_)) if core.shape.has_moves() => {}
-            (Movement::User(it), ChainState::User(_)) => it.check_chain(payment, &core.rules)?,
-            (Movement::Hf(it), ChainState::Hf(_)) => it.check_chain(payment, &core.rules)?,
-            _ => return Err(OutcomeCode::WrongChain.into()),
-        }
+        self.chain_state.check_movement(core, payment)?;
         let payer = terms.parties(payment).0;
         let (sponsored, fits_purpose) = match terms.purpose.named_hold() {
             Some(id) => (core.party_to_end_hold(context, id), payment.kind == PaymentKind::Payment),

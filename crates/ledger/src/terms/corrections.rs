@@ -11,7 +11,6 @@ use tributary_types::{Link, OutcomeCode, PaymentId, PaymentKind, Receipt, TimeMs
 
 use super::refunds::{REBOOKED_LEG, RefundedPayment, is_opposite, refund_account, refundable};
 use crate::execute::block::Block;
-use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
 use crate::execute::permit::Permit;
 use crate::execute::permit::hf::HfPermit;
@@ -35,17 +34,10 @@ impl Ledger {
     ) -> Result<Receipt, Refusal> {
         let (core, payment) = (&mut self.core, context.payment);
         core.check_headroom_queue(context)?;
-        let has_moves = core.shape.has_moves();
-        match (Movement::of(payment)?, &self.chain_state) {
-            // The slot was checked before the id, and a moved customer keeps its old issuer.
-            (Movement::User(_), ChainState::User(_)) if has_moves => {}
-            (Movement::User(it), ChainState::User(_)) => it.check_chain(payment, &core.rules)?,
-            (Movement::Hf(it), ChainState::Hf(_)) => it.check_chain(payment, &core.rules)?,
-            _ => return Err(OutcomeCode::WrongChain.into()),
-        }
+        self.chain_state.check_movement(core, payment)?;
         context.check_authority(core)?;
         context.check_amount(core)?;
-        if has_moves {
+        if core.shape.has_moves() {
             core.open_issuer_of(payment)?;
         }
         // Unlike `proof_invalid`, this code stays under the key, so the next attempt knows to omit the proof.
