@@ -131,7 +131,7 @@ impl Core {
         self.shape.status(chain).is_some() && !self.lost.get().used.contains(&chain)
     }
 
-    fn ordered_group(&self) -> Option<Group> {
+    pub(super) fn ordered_group(&self) -> Option<Group> {
         self.shape.plan.get().step.filter(|it| it.phase == Phase::Ordered).map(|it| it.group)
     }
 }

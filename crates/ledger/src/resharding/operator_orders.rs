@@ -95,7 +95,7 @@ impl Core {
 
     /// The slots whose hand-over no abort can stop any more, with their receiver.
     pub(crate) fn slots_in_flight(&self) -> Option<SlotRange> {
-        self.shape.plan.get().step.filter(|it| it.phase == Phase::Ordered).map(|it| it.group.slots)
+        self.ordered_group().map(|group| group.slots)
     }
 
     /// The active chains that have slots or are to get some.
