@@ -6,8 +6,8 @@ use axum::Json;
 use serde::Serialize;
 use tributary_client::compliance::RuleId;
 use tributary_client::{
-    AccountClass, AccountId, Amount, AskError, Client, Funding, Hash, OutcomeCode, Payment,
-    PaymentId, PublicKey, Request, Signers, new_payment_id,
+    AccountClass, AccountId, Amount, AskError, Client, Hash, OutcomeCode, Payment, PaymentId,
+    PublicKey, Request, Signers, new_payment_id,
 };
 use tributary_reports::actions::{Checks, Prediction};
 use utoipa::ToSchema;
@@ -349,9 +349,9 @@ async fn to_sign_jointly(
     // The payer of a hold has signed that, and can be another institution's.
     let purpose = &request.terms().purpose;
     let is_held = purpose.named_hold().is_some()
-        || purpose.transaction().is_some_and(|it| {
-            it.legs.iter().all(|leg| leg.payer != payer || matches!(leg.funding, Funding::Hold(_)))
-        });
+        || purpose
+            .transaction()
+            .is_some_and(|it| it.legs.iter().all(|leg| leg.payer != payer || leg.has_hold()));
     let Some(expires) = expires.filter(|_| payer.class() == AccountClass::User && !is_held) else {
         return Ok(None);
     };

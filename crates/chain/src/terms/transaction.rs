@@ -113,7 +113,10 @@ pub enum TransactionError {
 }
 
 impl TransactionLeg {
-    const fn has_hold(&self) -> bool {
+    /// Whether a hold pays this leg.
+    #[inline]
+    #[must_use]
+    pub const fn has_hold(&self) -> bool {
         matches!(self.funding, Funding::Hold(_))
     }
 }

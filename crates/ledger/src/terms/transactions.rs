@@ -66,7 +66,7 @@ pub(super) fn checked_legs(
 
 /// The account for which the sender of this leg must act.
 pub(super) const fn sponsored_party(leg: &TransactionLeg) -> AccountId {
-    if matches!(leg.funding, Funding::Hold(_)) { leg.payee } else { leg.payer }
+    if leg.has_hold() { leg.payee } else { leg.payer }
 }
 
 /// Nodes show a balance, rule or fee to all who may read that side of the record `own`. Returns whether
@@ -114,7 +114,7 @@ impl Core {
             }
         }
         for (payment, leg) in legs.iter().zip(&terms.legs) {
-            if !matches!(leg.funding, Funding::Hold(_)) {
+            if !leg.has_hold() {
                 self.check_headroom_queue(&PaymentContext { payment, ..*context })?;
             }
         }

@@ -14,7 +14,7 @@ use tributary_types::{
 };
 
 use super::{Compliance, OTHER_ANSWER, PolicyId, RuleId, RuleName, Ruling};
-use crate::{AskError, Funding, PayError, Purpose, Request};
+use crate::{AskError, PayError, Purpose, Request};
 
 /// How long a refusal waits for the name of its rule.
 const NAME_WAIT: Duration = Duration::from_secs(5);
@@ -61,7 +61,7 @@ impl Compliance<'_> {
         }
         if request.terms().purpose.transaction().is_some() {
             let mut all = request.transaction_legs();
-            all.retain(|(_, leg)| !matches!(leg.funding, Funding::Hold(_)));
+            all.retain(|(_, leg)| !leg.has_hold());
             let pays = all.iter().any(|(_, leg)| leg.payer == account);
             all.retain(|(_, leg)| account == if pays { leg.payer } else { leg.payee });
             let legs: Vec<_> = all.iter().map(|it| it.0).collect();
