@@ -77,14 +77,9 @@ async fn legs(visit: &Visit, found: &Transaction) -> Markup {
     let mut table = Table::new("Transaction", &["Label", "From", "To", sums, ">Amount"]);
     for (BookedLeg { payment, role, .. }, reversed) in found.booked.legs.iter().zip(&found.reversed)
     {
-        let label = match role {
-            LegRole::Requested { label, .. } => label.as_str(),
-            LegRole::Loan => "loan",
-            LegRole::Fee => "policy fee",
-        };
         let money = |sum: Amount| cell::money(&visit.client.money(sum, payment.asset));
         table.push([
-            cell::text(label).linked(&cell::payment_url(payment.id, payment.debit)),
+            cell::text(role.label()).linked(&cell::payment_url(payment.id, payment.debit)),
             visit.party(payment.debit).await,
             visit.party(payment.credit).await,
             cell::or_none(*reversed, money),

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tributary_client::{
     AccountId, AccountName, Amount, AmountText, BookedLeg, BookedTransaction, Client, Funding,
-    LegChoice, LegRole, NewReversal, Payment, PaymentId, Request, ReversalError, TransactionLeg,
+    LegChoice, NewReversal, Payment, PaymentId, Request, ReversalError, TransactionLeg,
 };
 
 use super::submission::{Prepared, Submission, SubmitOptions};
@@ -249,11 +249,7 @@ impl ShownLegs {
         let mut labels = HurriedLabels::new(client, root);
         for (index, BookedLeg { payment, role, .. }) in found.legs.iter().enumerate() {
             let Payment { id, debit, credit, amount, asset, .. } = *payment;
-            let label = match role {
-                LegRole::Requested { label, .. } => label.as_str(),
-                LegRole::Loan => "loan",
-                LegRole::Fee => "policy fee",
-            };
+            let label = role.label();
             let (payer, payee) = (labels.of(debit).await, labels.of(credit).await);
             let (reversed, code) = (sums.get(index).copied().flatten(), currency(client, asset));
             documents.push(json!({

@@ -44,6 +44,18 @@ pub enum LegRole {
     Fee,
 }
 
+impl LegRole {
+    /// The label of a requested leg, or the words that tables show in its place.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        match self {
+            Self::Requested { label, .. } => label.as_str(),
+            Self::Loan => "loan",
+            Self::Fee => "policy fee",
+        }
+    }
+}
+
 impl BookedTransaction {
     /// Keeps the legs of which `may_read` accepts a party.
     pub fn narrow(&mut self, may_read: impl Fn(AccountId) -> bool) {
