@@ -64,12 +64,7 @@ impl Admin<'_> {
         from: Position,
         limit: u32,
     ) -> Result<Events, AskError> {
-        let query = Query::Events { account: None, from: EventsFrom::Position(from), limit };
-        let answer = self.client.read_as(chain, query, "events", |value| match value {
-            AnswerValue::Events(it) | AnswerValue::EventsWithOlderLinks(it, _) => Some(it),
-            _ => None,
-        });
-        Ok(answer.await?.value)
+        self.client.events_of(chain, None, EventsFrom::Position(from), limit as usize).await
     }
 
     /// How many events of all institutions each slot has in these blocks, or in the first of them.
