@@ -109,6 +109,17 @@ pub fn remove_drafts(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Turns the error of a missing file or directory into `None`.
+///
+/// # Errors
+/// Any other error of `result`.
+pub fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 /// The draft is removed when it is dropped. Until its content is complete, only its owner reads it.
 fn draft(path: &Path, content: &[u8], mode: u32) -> io::Result<NamedTempFile> {
     let mut draft = tempfile::Builder::new()

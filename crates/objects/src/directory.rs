@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use tributary_files::PUBLIC_MODE;
+use tributary_files::{PUBLIC_MODE, if_found};
 
 use crate::location::joined;
 use crate::{Backend, Listed};
@@ -87,12 +87,5 @@ impl Backend for Directory {
         let removed = fs::remove_file(&path)
             .and_then(|()| path.parent().map_or(Ok(()), tributary_files::sync_directory));
         if_found(removed).map(drop).map_err(|error| error.to_string())
-    }
-}
-
-fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
     }
 }

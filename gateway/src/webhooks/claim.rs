@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use serde_json::{from_str, to_string};
 use tributary_database::Database;
+use tributary_files::if_found;
 
 use super::blocking;
-use super::directory::{Lock, if_found};
+use super::directory::Lock;
 use super::model::{Definition, Delivery, Progress};
 use super::store::Store;
 use crate::limits::WEBHOOK_TIME_MAX;

@@ -21,6 +21,7 @@ use std::time::Instant;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tributary_files::if_found;
 
 use super::model::{Definition, Delivery, Progress, Stored, is_id};
 use crate::limits::{WEBHOOK_LOCK_INTERVAL, WEBHOOK_LOG_BYTES_MAX};
@@ -265,13 +266,6 @@ impl Lock {
     /// From now on, no gateway delivers from these files or changes them.
     pub fn begin_move(&self) -> io::Result<()> {
         self.files.rename(MOVING)
-    }
-}
-
-pub fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
     }
 }
 

@@ -6,8 +6,9 @@ use anyhow::Result;
 use tokio::time::Instant;
 use tributary_database::Database;
 use tributary_database::webhooks::WebhookChange;
+use tributary_files::if_found;
 
-use super::directory::{Directory, if_found};
+use super::directory::Directory;
 use super::model::{Delivery, Stored, is_id};
 use super::{blocking, unavailable};
 use crate::problem::Problem;

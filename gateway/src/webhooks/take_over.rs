@@ -9,8 +9,9 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use tributary_database::Database;
 use tributary_database::webhooks::DELIVERIES_MAX;
+use tributary_files::if_found;
 
-use super::directory::{Directory, Files, if_found};
+use super::directory::{Directory, Files};
 use super::{blocking, copies};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

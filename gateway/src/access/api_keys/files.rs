@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
 use anyhow::{Context as _, Result, ensure};
-use tributary_files::{PUBLIC_MODE, sync_directory};
+use tributary_files::{PUBLIC_MODE, if_found, sync_directory};
 
 use super::stored::LATER_SCOPES;
 use super::{ApiKey, Rights, Scope, is_id};
@@ -114,12 +114,5 @@ impl KeyFiles {
 
     fn path(&self, id: &str, extension: &str) -> PathBuf {
         self.directory.join(format!("{id}.{extension}"))
-    }
-}
-
-fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
     }
 }
