@@ -186,9 +186,7 @@ async fn drop_unconfirmed(root: &Path, wanted: &mut Hosts) -> Result<()> {
     while !silent.is_empty() && Instant::now() < deadline {
         let view = look_at_processes(root).await?;
         // A hidden process does not count: a router may reach it at the ledger's address.
-        for it in
-            view.processes.iter().filter(|it| matches!(it.state, State::Ready | State::NotReady))
-        {
+        for it in view.processes.iter().filter(|it| it.answers()) {
             silent.remove(machine_of_name(&it.name));
         }
         tokio::time::sleep(RETRY_PAUSE).await;

@@ -118,7 +118,7 @@ pub fn amend_if_moved(
 ) -> Result<()> {
     let (listed, mut moved) = (processes(&Topology::read(&layout.topology())?), None);
     for own in machine::processes(layout).into_iter().map(|it| it.name) {
-        let silent = view.process(&own).filter(|it| !answers(it));
+        let silent = view.process(&own).filter(|it| !it.answers());
         let Some(ip) = silent.map(|it| it.http.ip()).filter(|ip| !is_here(*ip)) else { continue };
         let machine = machine_of_name(&own).to_owned();
         // A name may rightly lead elsewhere, as behind NAT, and its process starts all the same.
@@ -199,10 +199,6 @@ fn reported(process: &ProcessView) -> impl Iterator<Item = &Override> {
     process.status.iter().flat_map(|it| &it.overrides).take(OVERRIDES_MAX)
 }
 
-const fn answers(process: &ProcessView) -> bool {
-    matches!(process.state, State::Ready | State::NotReady)
-}
-
 /// The nodes to which it has no direct link.
 fn missed_by(process: &ProcessView) -> impl Iterator<Item = &String> {
     let cut = process.node().into_iter().flat_map(|it| &it.peers).filter(|it| !*it.1);
@@ -218,8 +214,8 @@ async fn answering_at(
     let (overridden, plain): (Vec<&ProcessView>, Vec<&ProcessView>) =
         view.processes.iter().partition(|process| own.iter().any(|it| it.process == process.name));
     let mut names: BTreeSet<_> =
-        plain.iter().filter(|it| answers(it)).map(|it| it.name.clone()).collect();
-    let silent: Vec<_> = overridden.iter().filter(|it| !answers(it)).map(|it| &it.name).collect();
+        plain.iter().filter(|it| it.answers()).map(|it| it.name.clone()).collect();
+    let silent: Vec<_> = overridden.iter().filter(|it| !it.answers()).map(|it| &it.name).collect();
     if !silent.is_empty() {
         let listed = processes(&ledger.look_up_as("")).into_iter();
         let asked: JoinSet<_> =
@@ -238,12 +234,12 @@ fn judge(
     let misses = |process: &ProcessView| missed_by(process).any(|it| *it == target.name);
     let follows_ledger =
         |process: &ProcessView| reported(process).all(|it| it.process != target.name);
-    if is_at_ledger && holder.map_or(!answers(target), misses) {
+    if is_at_ledger && holder.map_or(!target.answers(), misses) {
         Verdict::FileIsWrong
     } else if found.is_offline {
         Verdict::Unpublished
     } else if holder.is_none()
-        && answers(target)
+        && target.answers()
         && all.iter().any(|it| follows_ledger(it) && misses(it))
     {
         Verdict::LedgerIsWrong
@@ -270,12 +266,12 @@ fn of_replacement(listed: &[Process<Address>], view: &ClusterView) -> Option<Fin
     let runs = |name: &str| {
         view.processes
             .iter()
-            .any(|it| machine_of_name(&it.name) == machine_of_name(name) && answers(it))
+            .any(|it| machine_of_name(&it.name) == machine_of_name(name) && it.answers())
     };
     listed.iter().filter(|it| !runs(&it.name)).find_map(|old| {
-        let new = listed
-            .iter()
-            .find(|it| it.http == old.http && view.process(&it.name).is_some_and(answers))?;
+        let new = listed.iter().find(|it| {
+            it.http == old.http && view.process(&it.name).is_some_and(ProcessView::answers)
+        })?;
         let (old, new) = (machine_of_name(&old.name), machine_of_name(&new.name));
         let line = shlex::try_join(["tributary", "machines", "replace", old, "--by", new]).ok()?;
         let text = format!("{new} answers at the address of {old}, which is still listed.");

@@ -259,9 +259,14 @@ impl ProcessView {
         self.node().is_some_and(|node| node.drained)
     }
 
+    /// Whether it answers this machine's HTTP requests, ready or not.
+    pub const fn answers(&self) -> bool {
+        matches!(self.state, State::Ready | State::NotReady)
+    }
+
     /// Whether it answers, and its program knows neither `/status` nor drains.
     pub fn is_older(&self) -> bool {
-        self.status.is_none() && matches!(self.state, State::Ready | State::NotReady)
+        self.status.is_none() && self.answers()
     }
 
     pub fn node(&self) -> Option<&NodeStatus> {
