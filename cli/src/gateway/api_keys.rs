@@ -12,6 +12,7 @@ use tributary_gateway::webhooks;
 
 use crate::accounts::names::{Name, find_merchant};
 use crate::cluster::layout::Layout;
+use crate::confirm::is_yes;
 use crate::connect::connect;
 use crate::exit::tell;
 use crate::gateway::amount_limits::LimitArguments;
@@ -140,8 +141,7 @@ async fn offer_to_end(database: &Database, directory: &Path, id: &str) -> Result
         tell(&format!("To end them: tributary api-keys revoke {id} --end-webhooks"));
         return Ok(false);
     }
-    tell("Type yes to end them too.");
-    Ok(io::stdin().lines().next().transpose()?.is_some_and(|it| it.trim() == "yes"))
+    is_yes("Type yes to end them too.")
 }
 
 fn list(keys: &[ApiKey], wanted: Option<&str>, format: Format) -> Result<()> {
