@@ -19,6 +19,7 @@ use zip::{CompressionMethod, ZipWriter};
 
 use super::status;
 use super::status::machine::{self, Own};
+use crate::cluster::files;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::print_line;
@@ -119,8 +120,7 @@ fn system() -> Result<String> {
 }
 
 fn read(path: &Path) -> Result<toml::Table> {
-    let text =
-        fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let text = files::read(path)?;
     // The parser's own message quotes the line.
     toml::from_str(&text).map_err(|error| {
         let before = error.span().and_then(|it| text.get(..it.start)).unwrap_or_default();
