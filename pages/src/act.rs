@@ -14,6 +14,7 @@ use tributary_client::{
     Amount, AmountText, AssetEntry, AssetId, Money, OutcomeCode, PaymentId, new_payment_id,
     wall_clock,
 };
+use tributary_database::stops::UnderReview;
 use tributary_gateway::Problem;
 use tributary_gateway::api_keys::Scope;
 
@@ -85,9 +86,10 @@ impl Act {
     }
 
     fn failed(&self, visit: &Visit, problem: &Problem, title: &str, text: &str) -> Outcome {
+        let is_under_review = problem.0.detail.contains(&UnderReview.to_string());
         let content = html! {
             div.effects role="alert" { p { strong { (self.title) } } p { (text) } }
-            @if problem.0.detail.contains("a compliance officer must clear") {
+            @if is_under_review {
                 @if visit.require(Scope::Compliance).is_ok() {
                     p { a href="/app/screening" { "Go to Screening" } }
                 } @else { p { "The officer does this on the Screening page." } }
