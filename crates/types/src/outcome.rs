@@ -272,8 +272,8 @@ outcome_codes! {
     /// An account of a dealer is unknown, frozen or closed, or a rule or an order stops it.
     DealerUnavailable = 153, "dealer_unavailable", NotAccepted(NoRoom), rules 8,
         "a dealer cannot take or pay money now";
-    /// A dealer, or a merchant that pays an exchange, has too little money on the customer's chain. The chain asks for
-    /// that account's float, so the same id may succeed a moment later.
+    /// A dealer, or a merchant that pays an exchange or a transaction, has too little money on the customer's chain.
+    /// The chain asks for that account's float, so the same id may succeed a moment later.
     FloatTooLow = 154, "float_too_low", NotAccepted(NoRoom), rules 8,
         "a dealer or the paying merchant has too little money on the customer's chain";
 }

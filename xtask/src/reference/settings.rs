@@ -24,8 +24,8 @@ const FILES: [(&str, &str, &str); 9] = [
 ];
 
 const INTRODUCTION: &str = "\
-`tributary cluster up` and `tributary deploy join` write these files for you, except that of a
-gateway. To change a setting of a node, router, relay, observer or gateway, edit its file and restart
+`tributary cluster up` and `tributary deploy join` write these files for you, but a local cluster has
+no gateway file. To change a setting of a node, router, relay, observer or gateway, edit its file and restart
 the process. An environment variable overrides the file, and `--set` overrides both:
 
 | where | a key outside of sections | a key in a section |
