@@ -2,10 +2,12 @@
 //!
 //! `tests/fixtures/rules-N.tar.gz` is the directory of a small cluster that executes by version N
 //! of the ledger's rules. The release aee4b8e wrote those up to 5. The node of the user chain was
-//! killed, that of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an
-//! outcome from before. `backup-N.tar.gz` is a backup of the cluster of `rules-7`, in format N.
+//! killed. That of the HF chain stopped in an orderly way, and from version 9 on was killed too.
+//! `rules-N.json` has the balances and an outcome from before. `backup-N.tar.gz` is a backup of the
+//! cluster of `rules-7`, in format N.
 //!
-//! The modules describe the fixtures of the other formats. The release 217d6ac wrote those.
+//! The modules describe the fixtures of the other formats. Release 0.4 wrote `sql-15` and
+//! `recovery-1`, and the release 217d6ac the others.
 //!
 //! A version that changes the rules or a format on disk adds a fixture and keeps the older ones. Today's
 //! programs write it. For the fixtures of the modules, `TRIBUTARY_FIXTURE_PROGRAMS` can name another
@@ -19,8 +21,10 @@ mod fixture;
 
 mod bft;
 mod packs;
+mod recovery;
 mod sql;
 mod topology;
+mod transactions;
 mod verifier;
 mod warehouse;
 
@@ -44,12 +48,12 @@ const RULES_OF_GENESIS: u64 = 5;
 /// From this version on, a fixture has an added chain, slots that moved both ways, changed
 /// validators and a placement rule.
 const RULES_WITH_SHAPE: u64 = 7;
+/// From this version on, a fixture has what [`transactions`] describes.
+const RULES_WITH_TRANSACTIONS: u64 = 9;
 /// The fixture whose cluster was backed up.
 const RULES_OF_BACKUP: u64 = 7;
 /// Number of imported rows in a fixture.
 const ROWS: usize = 200;
-/// Blocks between two checkpoints of the user chain.
-const CHECKPOINT_BLOCKS: u64 = 50;
 /// Number of payments after the last checkpoint.
 const TAIL_PAYMENTS: usize = 5;
 /// Deadline for block time to catch up with the clock. It advances by at most an hour per block.
@@ -111,6 +115,11 @@ fn data_with_rules_8_open_and_accept_payments() {
 }
 
 #[test]
+fn data_with_rules_9_open_and_their_transactions_debts_and_escrows_go_on() {
+    check(9);
+}
+
+#[test]
 fn a_backup_of_format_1_is_restored_and_accepts_payments() {
     check_backup(1);
 }
@@ -150,7 +159,11 @@ fn unpack_cluster(rules: u64) -> Fixture {
 }
 
 fn check(rules: u64) {
-    check_cluster(&unpack_cluster(rules).cluster, rules);
+    let fixture = unpack_cluster(rules);
+    check_cluster(&fixture.cluster, rules);
+    if rules >= RULES_WITH_TRANSACTIONS {
+        transactions::check(&fixture);
+    }
 }
 
 fn check_backup(format: u8) {
@@ -237,6 +250,7 @@ fn genesis(cluster: &Cluster) -> Value {
 fn a_fixture_is_written() {
     let name = std::env::var("TRIBUTARY_FIXTURE").expect("TRIBUTARY_FIXTURE names the fixture");
     let (format, version) = name.split_once('-').expect("a name such as rules-8");
+    let version = version.parse().expect("a version");
     let programs = std::env::var_os("TRIBUTARY_FIXTURE_PROGRAMS");
     let mut fixture =
         Fixture::new(programs.map_or_else(Programs::today, |it| Programs::at(it.as_ref())));
@@ -244,8 +258,9 @@ fn a_fixture_is_written() {
         "backup" => return write_backup(&name),
         "bft" => bft::write(&fixture),
         "packs" => packs::write(&fixture),
-        "rules" => write_cluster(&fixture, version.parse().expect("a version")),
-        "sql" => sql::write(&fixture),
+        "recovery" => recovery::write(&fixture),
+        "rules" => write_cluster(&fixture, version),
+        "sql" => sql::write(&fixture, version),
         "topology" => topology::write(&fixture),
         "verifier" => verifier::write(&fixture),
         "warehouse" => warehouse::write(&mut fixture),
@@ -270,10 +285,10 @@ fn write_cluster(fixture: &Fixture, rules: u64) {
     let cluster = &fixture.cluster;
     fixture.create(SINGLE, &[("rules", rules.min(RULES_OF_GENESIS))]);
     let terms = |key| (rules > RULES_OF_GENESIS).then(|| use_terms(cluster, key));
-    fixture
-        .configure("shard-1", &format!("[limits]\ncheckpoint_after_blocks = {CHECKPOINT_BLOCKS}"));
-    cluster.signal("shard-1", Signal::SIGKILL);
-    cluster.wait_ready();
+    let from_version_9 =
+        |write: fn(&Fixture)| (rules >= RULES_WITH_TRANSACTIONS).then(|| write(fixture));
+    // An orderly stop saves a checkpoint of every chain. The second one has only the changed pages.
+    let save_checkpoints = || fixture.run_all(&["cluster down", "cluster up"]);
 
     cluster.run(&["import", shown(&data.path)]);
     check_totals(cluster, &data.totals);
@@ -285,19 +300,19 @@ fn write_cluster(fixture: &Fixture, rules: u64) {
     cluster.run(&["import", shown(&own)]);
     let paid = cluster.json(&["pay", "issuer", "payer", "5000"]);
     let id = paid["id"].as_str().expect("id");
+    save_checkpoints();
     let in_checkpoint = terms("checkpoint");
+    from_version_9(transactions::write_first_set);
     let change_shape = |line| (rules >= RULES_WITH_SHAPE).then(|| cluster.says(line, 0, &[]));
     change_shape("chain add --take-share");
     change_shape("validator add --chain 1");
     change_shape("validator replace 0 --chain 3");
-    // Enough payments for a checkpoint, and a few after it.
-    for _ in 0..CHECKPOINT_BLOCKS {
-        cluster.run(&["pay", "issuer", "payer", "1"]);
-    }
+    save_checkpoints();
     for _ in 0..TAIL_PAYMENTS {
         cluster.run(&["pay", "payer", "payee", "20"]);
     }
     let terms = in_checkpoint.zip(terms("log"));
+    from_version_9(transactions::write_second_set);
     change_shape("validator remove 1 --chain 1");
     change_shape("placement add --user placed --slots 7");
     change_shape("chain move --slots 0-99 --to 3");
@@ -308,7 +323,9 @@ fn write_cluster(fixture: &Fixture, rules: u64) {
         "payment": cluster.json(&["payment", id]),
     });
     cluster.signal("supervisor", Signal::SIGKILL);
+    from_version_9(transactions::leave_fees_in_flight);
     cluster.signal("shard-1", Signal::SIGKILL);
+    cluster.signal("hf-1", Signal::SIGKILL);
     cluster.stop();
 
     let text = serde_json::to_string_pretty(&expected).expect("JSON") + "\n";

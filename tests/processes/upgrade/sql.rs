@@ -1,6 +1,8 @@
 //! The fixture `sql-N`: the SQLite databases of two institutions after migration N, with names, texts,
 //! an API key, a person, a webhook, the index, a withdrawal, a hit of screening, an alert, and both
-//! ends of an ISO 20022 transfer.
+//! ends of an ISO 20022 transfer. [`later`] has the rows of the migrations from 12 on.
+
+mod later;
 
 use serde_json::json;
 use tributary_database::Database;
@@ -16,28 +18,38 @@ const ALPHA: &str = "cluster";
 const BRAVO: &str = "cluster/institutions/bravo";
 const UETR: &str = "8a562c67-ca16-48ba-b074-000000000001";
 const SANCTIONED: &str =
-    "7,\"KOVALENKO, Boris\",individual,TEST,-0-,-0-,-0-,-0-,-0-,-0-,-0-,-0-\r\n";
+    "7,\"KOVALENKO, Boris\",individual,TEST,-0-,-0-,-0-,-0-,-0-,-0-,-0-,-0-\r\n\x1a";
 const SCREEN: &str = "screen --customers --list sdn.csv";
+/// From this migration on, a fixture has the rows of [`later`].
+const MIGRATION_WITH_LATER_ROWS: u64 = 15;
 
 #[test]
 fn databases_with_migrations_1_to_11_keep_their_rows_and_take_new_ones() {
     let fixture = Fixture::unpack("sql-11");
+    check_rows(&fixture);
+    use_rows(&fixture, "");
+}
+
+fn check_rows(fixture: &Fixture) {
     fixture.start();
     // A gateway removes old rows, so these are compared before one starts.
     fixture.check_answers();
-    check_transfer(&fixture);
+    check_transfer(fixture);
     // The person's state is not compared, because the invitation expires.
     let eve = json!([{"name": "eve", "role": "viewer", "limits": {"GBP": "5000"}}]);
     check_json(&eve, &fixture.json("people list"), &[], "people");
+}
 
-    let first = |list: &str| fixture.json(list)[0]["id"].as_str().expect("an id").to_owned();
-    fixture.run_all(&[
-        &format!("hits dismiss {} --reason namesake", first("hits list")),
-        SCREEN,
-        &format!("alerts close {} --reason rent", first("alerts list")),
-        "people role eve --role support",
-    ]);
-    let (gateway, key) = (serve(&fixture, ALPHA), fixture.read("api-key"));
+/// Returns alpha's gateway, which has these further options.
+fn use_rows(fixture: &Fixture, options: &str) -> Gateway {
+    for (noun, verb) in [("hits", "dismiss"), ("alerts", "close")] {
+        for row in fixture.json(&format!("{noun} list")).as_array().expect("a list") {
+            let id = row["id"].as_str().expect("an id");
+            fixture.run(&format!("{noun} {verb} {id} --reason checked"));
+        }
+    }
+    fixture.run_all(&[SCREEN, "people role eve --role support"]);
+    let (gateway, key) = (serve(fixture, ALPHA, options), fixture.read("api-key"));
     let webhooks = gateway.get(&key, "/v1/webhooks").1;
     check_json(&fixture.read_json("webhooks.json"), &webhooks, &[], "webhooks");
     let payment = json!({
@@ -49,6 +61,7 @@ fn databases_with_migrations_1_to_11_keep_their_rows_and_take_new_ones() {
         gateway.get(&key, "/v1/payments?metadata=till:2").1["data"][0]["id"] == paid["id"]
     });
     fixture.check_shop("1100");
+    gateway
 }
 
 fn check_transfer(fixture: &Fixture) {
@@ -65,7 +78,7 @@ fn check_transfer(fixture: &Fixture) {
     });
 }
 
-pub fn write(fixture: &Fixture) {
+pub fn write(fixture: &Fixture, migration: u64) {
     fixture.create("--chains 1 --relays 1 --institutions alpha,bravo", &[]);
     fixture.run_all(&["cluster up --alerts", "cluster down"]);
     fixture.configure("observer", "limits = ['GBP=5.00']");
@@ -83,6 +96,9 @@ pub fn write(fixture: &Fixture) {
     fixture.run_all(&["pay ann bob 4.90"; 3]);
     wait_until("an alert", WAIT, || fixture.json("alerts list") != json!([]));
     use_gateways(fixture);
+    if migration >= MIGRATION_WITH_LATER_ROWS {
+        later::write(fixture);
+    }
     fixture.run("index update");
     fixture.record_answers(&[
         "accounts show ann",
@@ -105,11 +121,16 @@ fn use_gateways(fixture: &Fixture) {
     }
     let [(alpha, key), (bravo, bravo_key)] = [ALPHA, BRAVO].map(|it| {
         let create =
-            format!("api keys create bank --scopes pay,read,admin,messages --cluster {it}");
+            format!("api keys create bank --scopes pay,refund,read,admin,messages --cluster {it}");
         let key = fixture.run(&create).trim().to_owned();
-        (serve(fixture, it), key)
+        (serve(fixture, it, ""), key)
     });
-    alpha.post(&key, "/v1/iso20022", "application/xml", &transfer());
+    alpha.post(
+        &key,
+        "/v1/iso20022",
+        "application/xml",
+        &transfer("ann", &format!("<UETR>{UETR}</UETR>"), ""),
+    );
     let inbox = || bravo.get(&bravo_key, "/v1/iso20022/inbox").1;
     wait_until("the transfer arrives", WAIT, || inbox()["data"][0]["uetr"] == UETR);
     // No hold expires, so nothing is ever sent to this address.
@@ -119,14 +140,17 @@ fn use_gateways(fixture: &Fixture) {
     fixture.write("webhooks.json", &alpha.get(&key, "/v1/webhooks").1.to_string());
     fixture.write("inbox.json", &inbox().to_string());
     fixture.write("api-key", &key);
+    fixture.write("bravo-api-key", &bravo_key);
 }
 
-fn serve(fixture: &Fixture, institution: &str) -> Gateway {
-    let line = format!("{} --iso20022 --payee-checks --cluster {institution}", SERVE.join(" "));
-    Gateway::start(fixture.command("tributary", &line))
+fn serve(fixture: &Fixture, institution: &str, options: &str) -> Gateway {
+    let line =
+        format!("{} --iso20022 --payee-checks --cluster {institution} {options}", SERVE.join(" "));
+    Gateway::start(fixture.command("tributary", line.trim_end()))
 }
 
-fn transfer() -> String {
+/// Pays 3.00 to `carl`. `id` follows the `EndToEndId`, and `rest` the creditor's account.
+fn transfer(debtor: &str, id: &str, rest: &str) -> String {
     let now = tributary_reports::times::iso(tributary_client::wall_clock());
     let [alpha, bravo] = ["alpha", "bravo"].map(|it| {
         format!("<FinInstnId><ClrSysMmbId><MmbId>{it}</MmbId></ClrSysMmbId></FinInstnId>")
@@ -135,11 +159,11 @@ fn transfer() -> String {
         "<Document xmlns='urn:iso:std:iso:20022:tech:xsd:pacs.008.001.08'><FIToFICstmrCdtTrf>
          <GrpHdr><MsgId>m1</MsgId><CreDtTm>{now}</CreDtTm><NbOfTxs>1</NbOfTxs>
          <SttlmInf><SttlmMtd>CLRG</SttlmMtd></SttlmInf></GrpHdr>
-         <CdtTrfTxInf><PmtId><EndToEndId>e1</EndToEndId><UETR>{UETR}</UETR></PmtId>
+         <CdtTrfTxInf><PmtId><EndToEndId>e1</EndToEndId>{id}</PmtId>
          <IntrBkSttlmAmt Ccy='GBP'>3.00</IntrBkSttlmAmt><ChrgBr>SLEV</ChrgBr>
-         <Dbtr><Nm>Ann</Nm></Dbtr><DbtrAcct><Id><Othr><Id>ann</Id></Othr></Id></DbtrAcct>
+         <Dbtr><Nm>Ann</Nm></Dbtr><DbtrAcct><Id><Othr><Id>{debtor}</Id></Othr></Id></DbtrAcct>
          <DbtrAgt>{alpha}</DbtrAgt><CdtrAgt>{bravo}</CdtrAgt>
          <Cdtr><Nm>Carl</Nm></Cdtr><CdtrAcct><Id><Othr><Id>carl</Id></Othr></Id></CdtrAcct>
-         </CdtTrfTxInf></FIToFICstmrCdtTrf></Document>"
+         {rest}</CdtTrfTxInf></FIToFICstmrCdtTrf></Document>"
     )
 }
