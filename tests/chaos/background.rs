@@ -32,6 +32,10 @@ impl Background {
         Ok(())
     }
 
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Whether the newest process has printed this text.
     pub fn has_said(&self, text: &str) -> Result<bool> {
         Ok(String::from_utf8_lossy(&fs::read(&self.log)?[self.logged_before..]).contains(text))

@@ -4,20 +4,13 @@
 use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Result, ensure};
+use tributary_testnet::FAKETIME_LIBRARY;
 
-/// Path of the library in Debian's package `libfaketime`, from the folder of the architecture.
-const LIBRARY: &str = "faketime/libfaketime.so.1";
 /// The file with the clock offset, beside the node's configuration.
 const OFFSET_FILE: &str = "clock-offset";
-
-/// The path of libfaketime, if it is installed.
-pub fn library() -> Option<PathBuf> {
-    let architectures = fs::read_dir("/usr/lib").ok()?.flatten();
-    architectures.map(|entry| entry.path().join(LIBRARY)).find(|path| path.is_file())
-}
 
 /// The supervisor starts nodes, and only nodes, through `nice`. This writes a wrapper of that name.
 /// It uses `exec`, so the process id does not change. Its last argument is the configuration.
@@ -44,7 +37,7 @@ pub fn search_path(folder: &Path) -> OsString {
 /// Fails if a node runs without the library: its clock would never be wrong.
 pub fn check(pid: i32) -> Result<()> {
     let maps = fs::read_to_string(format!("/proc/{pid}/maps"))?;
-    ensure!(maps.contains(LIBRARY), "process {pid} has not loaded libfaketime");
+    ensure!(maps.contains(FAKETIME_LIBRARY), "process {pid} has not loaded libfaketime");
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tributary_service::{Topology, data_dir};
-use tributary_testnet::Engine;
+use tributary_testnet::{Engine, faketime_library};
 
 use crate::history::Validator;
 use crate::{clocks, disk};
@@ -27,21 +27,28 @@ pub struct Cluster {
     is_kept: bool,
     /// Whether the clocks of nodes can be changed.
     pub has_clocks: bool,
+    /// Variables for every command, and for the processes that it starts.
+    pub environment: Vec<(&'static str, String)>,
 }
 
 impl Cluster {
-    /// Copies the program in a folder. The cluster's directory does not exist yet.
-    pub fn new(programs: &Path, engine: Engine) -> Result<Self> {
-        let scratch = tempfile::tempdir()?;
-        let from = programs.join("tributary");
-        std::fs::copy(&from, scratch.path().join("tributary"))
-            .with_context(|| format!("{} is missing", from.display()))?;
-        let library = clocks::library();
+    /// Copies the program. The cluster's directory does not exist yet.
+    pub fn new(program: &Path, engine: Engine) -> Result<Self> {
+        let (scratch, environment) = (tempfile::tempdir()?, Vec::new());
+        std::fs::copy(program, scratch.path().join("tributary"))
+            .with_context(|| format!("{} is missing", program.display()))?;
+        Ok(Self { scratch, confined: None, engine, is_kept: false, has_clocks: false, environment })
+    }
+
+    /// Gives each node that starts from now on a clock that can be changed, if the machine can.
+    pub fn fake_clocks(&mut self) -> Result<()> {
+        let library = faketime_library();
         match &library {
-            Some(library) => clocks::wrap(scratch.path(), library)?,
+            Some(library) => clocks::wrap(self.scratch.path(), library)?,
             None => eprintln!("no clock offsets: libfaketime is not installed"),
         }
-        Ok(Self { scratch, confined: None, engine, is_kept: false, has_clocks: library.is_some() })
+        self.has_clocks = library.is_some();
+        Ok(())
     }
 
     /// Creates a new cluster, and starts it.
@@ -89,6 +96,7 @@ impl Cluster {
     pub fn command(&self) -> Command {
         let mut command = Command::new(self.program());
         command.env("TRIBUTARY_CLUSTER", self.directory());
+        command.envs(self.environment.iter().cloned());
         command.env("PATH", clocks::search_path(self.scratch.path()));
         if self.directory().is_dir() {
             command.current_dir(self.directory());

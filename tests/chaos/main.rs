@@ -4,6 +4,7 @@
 //! ```text
 //! chaos [--minutes M | --seconds S] [--seed N] [--chains N] [--calm N] [--shortcuts] [--operator]
 //!       [--features] [--upgrade | --engine bft] [--stored DIR] [--lasting N]
+//! chaos soak --from PROGRAM --report DIR [--minutes M] [--rate N]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
@@ -36,6 +37,7 @@ mod operator;
 mod packets;
 mod revocations;
 mod rights;
+mod soak;
 mod stored;
 mod system;
 mod twin;
@@ -51,7 +53,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use clap::Parser;
+use clap::{Parser, Subcommand};
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use tokio::runtime::Handle;
@@ -84,8 +86,10 @@ const SHOWN_MAX: usize = 20;
 
 /// Injects faults into a cluster under load and checks the replies to its clients
 #[derive(Debug, Parser)]
-#[command(name = "chaos")]
+#[command(name = "chaos", args_conflicts_with_subcommands = true)]
 struct Arguments {
+    #[command(subcommand)]
+    other: Option<OtherTest>,
     /// Minutes of faults
     #[arg(long, default_value_t = 1.0)]
     minutes: f64,
@@ -127,10 +131,14 @@ struct Arguments {
     programs: Option<PathBuf>,
 }
 
+#[derive(Debug, Subcommand)]
+enum OtherTest {
+    /// Run a shop's load for a long time, through an upgrade, growth and faults
+    Soak(soak::Options),
+}
+
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let network = system::isolate();
-    match run(&arguments, network) {
+    match run(&Arguments::parse()) {
         Ok(0) => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,
         Err(error) => {
@@ -141,13 +149,18 @@ fn main() -> ExitCode {
 }
 
 /// Returns the number of violations.
-fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
+fn run(arguments: &Arguments) -> Result<usize> {
+    let network = system::isolate();
     let own = std::env::current_exe()?;
     let beside = own.parent().context("the path of this program has no folder")?.to_owned();
     let programs = arguments.programs.as_ref().unwrap_or(&beside);
+    if let Some(OtherTest::Soak(options)) = &arguments.other {
+        return soak::run(options, programs);
+    }
     let has_shortcuts = arguments.shortcuts || network.is_none();
     let engine = if arguments.engine.is_raft() { Engine::Raft } else { Engine::Bft };
-    let mut cluster = Cluster::new(programs, engine)?;
+    let mut cluster = Cluster::new(&programs.join("tributary"), engine)?;
+    cluster.fake_clocks()?;
     let outcome = set_up(&mut cluster, arguments, network, has_shortcuts).and_then(|stored| {
         let violations = disturb(&cluster, arguments, network.filter(|_| !has_shortcuts))?;
         if let Some(stored) = stored {

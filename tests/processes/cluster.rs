@@ -17,7 +17,7 @@ use tributary_client::{Client, ClientConfig, wall_clock};
 use tributary_database::Location;
 use tributary_service::Topology;
 use tributary_testing::needs;
-use tributary_testnet::{Postgres, S3Server};
+use tributary_testnet::{Postgres, S3Server, faketime_library, shifted_clock};
 
 pub use self::program::program;
 pub use self::wait::{POLL, eventually, wait_until};
@@ -71,19 +71,12 @@ impl Cluster {
     #[must_use]
     #[track_caller]
     pub fn set_clock(&mut self, seconds: u64) -> bool {
-        let architectures = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
-        let mut libraries = architectures.map(|it| it.path().join("faketime/libfaketime.so.1"));
-        let library = libraries.find(|path| path.is_file());
+        let library = faketime_library();
         let (true, Some(library)) = (needs::has("libfaketime", library.is_some()), library) else {
             return false;
         };
         let offset = i128::from(seconds) - i128::from(wall_clock().get() / 1_000);
-        self.environment.extend([
-            ("LD_PRELOAD", shown(&library).to_owned()),
-            ("FAKETIME", format!("{offset:+}")),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
-            ("NO_FAKE_STAT", "1".to_owned()),
-        ]);
+        self.environment.extend(shifted_clock(&library, offset));
         true
     }
 

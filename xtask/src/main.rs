@@ -34,6 +34,7 @@ mod sabotage;
 mod scripts;
 mod sdks;
 mod setup;
+mod soak;
 mod source;
 mod tally;
 mod test;
@@ -89,6 +90,8 @@ enum Task {
     Fuzz(fuzz::Options),
     /// Inject faults into a cluster under load and check the replies to its clients
     Chaos(chaos::Options),
+    /// Run a shop's load for 90 minutes, through an upgrade, growth and faults
+    Soak(soak::Options),
     /// Count the lines of the pure crates that the simulator reaches
     Coverage(coverage::Options),
     /// Measure every performance goal, with yardsticks of the machine
@@ -125,6 +128,7 @@ fn main() -> ExitCode {
         Task::Lines => lines::run(),
         Task::Fuzz(options) => fuzz::run(&options),
         Task::Chaos(options) => chaos::run(&options),
+        Task::Soak(options) => soak::run(&options),
         Task::Bench { arguments } => bench(&arguments),
         Task::Optimize(options) => setup::prepare_build().and_then(|()| optimize::run(&options)),
         Task::Instructions(options) => instructions::run(&options),

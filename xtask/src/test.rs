@@ -344,7 +344,9 @@ mod tests {
         {
             assert_ne!(test.contains(name), check.contains(name), "{name}");
         }
-        for user in needs::users().filter(|user| !["api", "chaos", "fix", "pack"].contains(user)) {
+        for user in
+            needs::users().filter(|user| !["api", "chaos", "fix", "pack", "soak"].contains(user))
+        {
             let gate = GATES.iter().find(|gate| gate.name == user).expect(user);
             assert!(!test.contains(&user) && gate.after.contains(&TOOLS), "{user}");
         }

@@ -10,8 +10,9 @@
 //! Probes and metrics use TCP, and go around it.
 //!
 //! [`Postgres`] is a private database server for the same tests and benchmarks, and [`S3Server`] a
-//! private object store.
+//! private object store. [`shifted_clock`] lets programs run at another time.
 
+mod clock;
 mod link;
 mod network;
 mod ports;
@@ -21,6 +22,7 @@ mod s3;
 mod site;
 mod socket;
 
+pub use clock::{FAKETIME_LIBRARY, faketime_library, shifted_clock};
 pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
 pub use ports::{reserve_address, reserve_cluster_ports, reserve_machine_ports};

@@ -31,6 +31,8 @@ pub struct Postgres {
     password: String,
     settings: &'static [&'static str],
     server: Mutex<Option<Child>>,
+    /// Variables for the server's next start.
+    pub environment: Vec<(&'static str, String)>,
 }
 
 impl Postgres {
@@ -81,8 +83,8 @@ impl Postgres {
             chown(&folder, Some(NOBODY), None)?;
             chown(&password_file, Some(NOBODY), None)?;
         }
-        let server = Mutex::default();
-        Ok(Self { programs, folder, is_root, port: 0, password, settings, server })
+        let (server, environment) = Default::default();
+        Ok(Self { programs, folder, is_root, port: 0, password, settings, server, environment })
     }
 
     #[must_use]
@@ -135,6 +137,7 @@ impl Postgres {
         ensure!(server.is_none(), "PostgreSQL runs already");
         let mut command = self.command("postgres");
         command.args(["-h", "127.0.0.1", "-k"]).arg(self.folder()).args(self.settings);
+        command.envs(self.environment.iter().cloned());
         let child =
             server.insert(command.stdout(Stdio::null()).stderr(File::create(&log)?).spawn()?);
         let deadline = Instant::now() + START_WAIT;

@@ -22,16 +22,17 @@ pub const NEEDS: &[Need] = &[
     package("xz", "xz-utils").wanted_by(&[TESTS]),
     package("openssl", "openssl").required_by(&["helm"]).wanted_by(&[TESTS]),
     package("tc", "iproute2").wanted_by(&[TESTS, "chaos", "package"]),
-    package("faketime", "faketime").wanted_by(&[TESTS, "chaos"]),
+    package("faketime", "faketime").required_by(&["soak"]).wanted_by(&[TESTS, "chaos"]),
     package("xmllint", "libxml2-utils").wanted_by(&[TESTS]),
     package("nginx", "nginx").wanted_by(&[TESTS]),
     package("promtool", "prometheus").wanted_by(&[TESTS]),
     package("softhsm2-util", "softhsm2").wanted_by(&[TESTS]),
     need("initdb", Source::Package { debian: "postgresql", probe: has_postgres })
+        .required_by(&["soak"])
         .wanted_by(&[TESTS]),
     need("python3", Source::Package { debian: "python3-venv", probe: has_python })
         .required_by(SCRIPTS)
-        .wanted_by(&[TESTS]),
+        .wanted_by(&[TESTS, "soak"]),
     package("node", "nodejs").required_by(&["sdks", "pages"]),
     package("npm", "npm").required_by(&["sdks", "pages"]),
     package("php", "php-cli").required_by(&["sdks"]),
@@ -46,9 +47,11 @@ pub const NEEDS: &[Need] = &[
     package("pgrep", "procps").wanted_by(&["package"]),
     package("mmdebstrap", "mmdebstrap").wanted_by(&["package"]),
     package("systemd-nspawn", "systemd-container").wanted_by(&["package"]),
-    cached("the Python tools", Tool::Python).required_by(SCRIPTS).wanted_by(&[TESTS]),
+    cached("the Python tools", Tool::Python).required_by(SCRIPTS).wanted_by(&[TESTS, "soak"]),
     cached("the Node tools", Tool::Node).required_by(&["sdks", "pages"]),
-    cached("duckdb", Tool::Wheel { module: "duckdb_cli" }).wanted_by(&[TESTS]),
+    cached("duckdb", Tool::Wheel { module: "duckdb_cli" })
+        .required_by(&["soak"])
+        .wanted_by(&[TESTS]),
     cached("weed", Tool::Download(SEAWEEDFS)).wanted_by(&[TESTS]),
     cached("helm", Tool::Download(HELM)).required_by(&["helm"]),
     cached("etcd", Tool::Download(ETCD)).required_by(&["helm"]),

@@ -1,0 +1,192 @@
+//! Checks that latency and open files stay level, and that memory and disks grow only as
+//! docs/operate/sizing.md says.
+//!
+//! The first half of the load is the warm-up. Of the second, the first third is compared with the
+//! last. A process counts only if it has run throughout, and a folder if its node has.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use anyhow::Result;
+
+use super::shop::Answer;
+use super::site::Site;
+use super::sleep_until;
+
+const INTERVAL: Duration = Duration::from_secs(15);
+const MIB: u64 = 1 << 20;
+/// A key in memory, before it goes to disk.
+const KEY_MEMORY: u64 = 244;
+/// A single payment with a key, in its block.
+const BLOCK_BYTES: u64 = 950 + 30;
+/// A reference, two metadata keys with their values, and an event, in PostgreSQL.
+const DATABASE_BYTES: u64 = 2 * (166 + 324 + 2 * 145 + 220);
+/// The median of the minutes' p99 may rise by half.
+const LATENCY_RISE_MAX: f64 = 1.5;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Resource {
+    OpenFiles,
+    Memory,
+    Disk,
+}
+
+#[derive(Debug, Clone)]
+pub struct Sample {
+    at: Duration,
+    name: String,
+    /// Of the process, or 0 for a shared store.
+    pid: u32,
+    resource: Resource,
+    value: u64,
+}
+
+/// Takes samples until the test is over.
+pub fn watch(site: &Site, begin: Instant, is_over: &AtomicBool) -> Result<Vec<Sample>> {
+    let (mut samples, root) = (Vec::new(), site.directory());
+    while sleep_until(Instant::now() + INTERVAL, is_over) {
+        let at = begin.elapsed();
+        let mut add = |name: &str, pid, resource, value: Option<u64>| {
+            samples.extend(value.map(|value| Sample {
+                at,
+                name: name.into(),
+                pid,
+                resource,
+                value,
+            }));
+        };
+        for (name, pid) in site.pids()? {
+            // A fault may just have ended the process.
+            let files = fs::read_dir(format!("/proc/{pid}/fd")).ok();
+            add(&name, pid, Resource::OpenFiles, files.map(|it| it.count() as u64));
+            add(&name, pid, Resource::Memory, resident_bytes(pid));
+            let bytes = disk_bytes(&root.join(&name).join("data"))?;
+            add(&name, pid, Resource::Disk, Some(bytes).filter(|bytes| *bytes > 0));
+        }
+        for store in ["packs", "backup", "warehouse"] {
+            add(store, 0, Resource::Disk, Some(disk_bytes(&root.join(store))?));
+        }
+        let tables = disk_bytes(&site.postgres.folder().join("data/base"))?;
+        add("database", 0, Resource::Disk, Some(tables));
+    }
+    Ok(samples)
+}
+
+fn resident_bytes(pid: u32) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1_024)
+}
+
+/// Files come and go meanwhile, so a missing one counts as empty.
+fn disk_bytes(path: &Path) -> io::Result<u64> {
+    let measure = || -> io::Result<u64> {
+        let metadata = fs::symlink_metadata(path)?;
+        if !metadata.is_dir() {
+            return Ok(metadata.blocks() * 512);
+        }
+        fs::read_dir(path)?.map(|entry| disk_bytes(&entry?.path())).sum()
+    };
+    measure()
+        .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(0) } else { Err(error) })
+}
+
+pub fn save(samples: &[Sample], path: &Path) -> Result<()> {
+    let mut text = "seconds,name,pid,resource,value\n".to_owned();
+    for Sample { at, name, pid, resource, value } in samples {
+        writeln!(text, "{},{name},{pid},{resource:?},{value}", at.as_secs())?;
+    }
+    Ok(fs::write(path, text)?)
+}
+
+/// How much a peak may rise during so many requests.
+fn rise_max(name: &str, resource: Resource, requests: u64) -> u64 {
+    let has_chains = ["shard", "hf", "observer"].iter().any(|role| name.starts_with(role));
+    match resource {
+        // Connections come and go, and a store opens and merges its files.
+        Resource::OpenFiles => 24,
+        // A node's heap grows in steps of 64 MiB.
+        Resource::Memory if has_chains => 64 * MIB + requests * KEY_MEMORY,
+        Resource::Memory => 16 * MIB,
+        Resource::Disk if name == "database" => requests * DATABASE_BYTES,
+        Resource::Disk => requests * BLOCK_BYTES,
+    }
+}
+
+/// Prints what was compared, and returns the violations.
+pub fn check(samples: &[Sample], answers: &[Answer], length: Duration) -> Vec<String> {
+    let [early, late] = [length / 2..length * 2 / 3, length * 5 / 6..length];
+    let requests = answers.iter().filter(|it| (early.end..late.end).contains(&it.due)).count();
+    let mut series: BTreeMap<_, Vec<&Sample>> = BTreeMap::new();
+    for sample in samples.iter().filter(|sample| sample.at >= early.start) {
+        series.entry((sample.resource, &sample.name)).or_default().push(sample);
+    }
+    let mut violations = Vec::new();
+    for ((resource, name), series) in series {
+        let peak = |period: &Range<Duration>| {
+            series.iter().filter(|it| period.contains(&it.at)).map(|it| it.value).max()
+        };
+        if series.iter().any(|sample| sample.pid != series[0].pid) {
+            continue;
+        }
+        let (Some(before), Some(after)) = (peak(&early), peak(&late)) else { continue };
+        let allowed = before + rise_max(name, resource, requests as u64);
+        let unit = if resource == Resource::OpenFiles { 1 } else { MIB };
+        let [from, to, limit] = [before, after, allowed].map(|value| value / unit);
+        let line = format!("{resource:?} of {name}: from {from} to {to}, at most {limit}");
+        println!("  {line}");
+        violations.extend((after > allowed).then_some(line));
+    }
+    let [before, after] = [early, late].map(|period| usual_p99(answers, &period));
+    let line = format!("p99: from {before:.1?} to {after:.1?}");
+    println!("  {line}");
+    violations.extend((after > before.mul_f64(LATENCY_RISE_MAX)).then_some(line));
+    violations
+}
+
+/// The median of the minutes, so that those with a fault do not decide.
+fn usual_p99(answers: &[Answer], period: &Range<Duration>) -> Duration {
+    let mut minutes: BTreeMap<u64, Vec<Duration>> = BTreeMap::new();
+    for answer in answers.iter().filter(|answer| period.contains(&answer.due)) {
+        minutes.entry(answer.due.as_secs() / 60).or_default().push(answer.answered - answer.due);
+    }
+    percentile(minutes.into_values().map(|waits| percentile(waits, 99)).collect(), 50)
+}
+
+fn percentile(mut values: Vec<Duration>, percent: usize) -> Duration {
+    values.sort_unstable();
+    values.get(values.len() * percent / 100).copied().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The violations of an hour in which a relay's files and the latency are these, by minute.
+    fn violations(files: fn(u64) -> u64, wait_ms: fn(u64) -> u64) -> Vec<String> {
+        let sample = |minute| {
+            let (at, resource) = (Duration::from_mins(minute), Resource::OpenFiles);
+            Sample { at, name: "relay-1".to_owned(), pid: 7, resource, value: files(minute) }
+        };
+        let answer = |minute| Answer::sample(minute * 60_000, minute * 60_000 + wait_ms(minute));
+        let (samples, answers): (Vec<_>, Vec<_>) =
+            (0..60).map(|it| (sample(it), answer(it))).unzip();
+        check(&samples, &answers, Duration::from_hours(1))
+    }
+
+    #[test]
+    fn a_leak_and_a_rising_latency_are_found_but_not_a_warm_up_or_one_slow_minute() {
+        let one_slow_minute = |minute| if minute == 55 { 5_000 } else { 10 };
+        assert_eq!(violations(|minute| minute.min(30) * 2, one_slow_minute), [""; 0]);
+        assert_eq!(
+            violations(|minute| minute * 2, |minute| minute),
+            ["OpenFiles of relay-1: from 78 to 118, at most 102", "p99: from 35.0ms to 55.0ms"]
+        );
+    }
+}
