@@ -93,7 +93,7 @@ impl ArchiveReads {
         self.run(chain, move |_| history::block(&reader, height).inspect(|it| _ = it.tree())).await
     }
 
-    /// Runs one read. If a block is missing, it is fetched from other replicas and the read is
+    /// Runs one read. A missing block or certificate is fetched from other replicas, and the read is
     /// repeated, for [`MISSING_WAIT_MS_MAX`] at most.
     ///
     /// # Errors
@@ -114,10 +114,17 @@ impl ArchiveReads {
                 Ok(found) => return Ok(found),
                 Err(error) => error,
             };
-            let ReadError::Missing { height, .. } = error else {
-                return Err(refused(chain, &error));
+            let height = match error {
+                ReadError::Missing { height, .. } => {
+                    chain.missing.demand(height);
+                    height
+                }
+                ReadError::Uncertified { height, .. } => {
+                    chain.missing.demand_certificate(height);
+                    height
+                }
+                _ => return Err(refused(chain, &error)),
             };
-            chain.missing.demand(height);
             if !is_fetched(height, &mut fetched, deadline).await {
                 let sentence =
                     format!("{error} yet, retry in {MISSING_RETRY_MS} ms: it is being fetched");
@@ -187,14 +194,17 @@ async fn is_fetched(
 
 fn refused(chain: &ChainHandle, error: &ReadError) -> NodeError {
     match error {
-        ReadError::NotAnEntry { .. } | ReadError::NotYet(_) | ReadError::Uncertified { .. } => {
+        ReadError::NotAnEntry { .. } | ReadError::NotYet(_) => {
             NodeError::Refused(error.to_string())
         }
         // The packs have logged it.
         ReadError::Storage(StorageFault::Unavailable(reason)) => {
             NodeError::Unavailable(reason.clone())
         }
-        ReadError::Storage(_) | ReadError::Missing { .. } | ReadError::Abandoned => {
+        ReadError::Storage(_)
+        | ReadError::Missing { .. }
+        | ReadError::Uncertified { .. }
+        | ReadError::Abandoned => {
             tracing::warn!(chain = %chain.chain, "archive: {error}");
             NodeError::Unavailable(error.to_string())
         }

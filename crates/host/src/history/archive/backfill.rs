@@ -3,7 +3,7 @@
 //!
 //! The backfill looks for gaps below the checkpoint that the replica started from, and below every
 //! snapshot that it installs, down to [`search::SEARCH_BLOCKS_MAX`] blocks. Deeper gaps are found when a
-//! reader needs a block there, and so are blocks that the disk has damaged.
+//! reader needs a block there, and so are blocks that the disk has damaged, and missing certificates.
 //!
 //! A gap is filled from the top down, since each block is proved by the header above it
 //! ([`crate::history::archive::verify`]). One request is under way at a time. If a peer has no valid blocks,
@@ -17,6 +17,7 @@
 //! its peers have payments to execute. The network's round trips count as rest. A request of a reader
 //! ends the rest.
 
+mod certificates;
 mod search;
 
 use std::ops::RangeInclusive;
@@ -97,6 +98,8 @@ pub struct Backfill<S> {
     /// Failed attempts to fill a gap since the last success.
     failures: usize,
     retry_wait_ms: u64,
+    /// A block for which no peer had a certificate, and when they may be asked again.
+    unprovable: Option<(BlockHeight, Instant)>,
 }
 
 impl<S: BlockSource> Backfill<S> {
@@ -112,6 +115,7 @@ impl<S: BlockSource> Backfill<S> {
             next_peer: 0,
             failures: 0,
             retry_wait_ms: RETRY_WAIT_MS_MIN,
+            unprovable: None,
         }
     }
 
@@ -150,7 +154,7 @@ impl<S: BlockSource> Backfill<S> {
 
     /// Takes the new requests.
     async fn take_requests(&mut self) -> Result<(), StorageFault> {
-        let MissingRequest { state, demanded } = self.context.missing.take();
+        let MissingRequest { state, demanded, unproved } = self.context.missing.take();
         if let Some(header) = state {
             self.gaps.clear();
             self.unsearched = below(header.height);
@@ -158,6 +162,9 @@ impl<S: BlockSource> Backfill<S> {
         }
         if let Some(height) = demanded {
             self.demanded(height).await?;
+        }
+        if let Some(height) = unproved {
+            self.fetch_certificate(height).await?;
         }
         Ok(())
     }

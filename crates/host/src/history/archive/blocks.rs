@@ -248,6 +248,15 @@ impl BlockReader {
         self.store.put_blocks(&stored)
     }
 
+    /// Stores a checked certificate of a block that is here.
+    pub fn put_fetched_certificate(
+        &self,
+        header: &Header,
+        certificate: &Certificate,
+    ) -> Result<(), StorageFault> {
+        self.store.put_certificate(header, certificate)
+    }
+
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
         lock(&self.waiting)
     }

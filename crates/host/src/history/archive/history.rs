@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use thiserror::Error;
-use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_ledger::outcome::Subject;
 use tributary_replica::store::StorageFault;
 use tributary_types::{AccountId, BlockHeight, ChainId, Position, TimeMs};
@@ -25,10 +24,8 @@ pub enum ReadError {
     /// A snapshot took this replica past the block, and it has not been fetched yet.
     #[error("block {height} of chain {chain} is not in this replica's archive")]
     Missing { chain: ChainId, height: BlockHeight },
-    /// The next signed header is further away than a proof may reach.
-    #[error(
-        "no quorum has signed block {height} of chain {chain} or one of the {DESCENDANTS_MAX} after it"
-    )]
+    /// The next header whose certificate is here is further away than a proof may reach.
+    #[error("the certificate of block {height} of chain {chain} is not in this replica's archive")]
     Uncertified { chain: ChainId, height: BlockHeight },
     #[error("{position:?} is no entry in the history of {account}")]
     NotAnEntry { position: Position, account: AccountId },

@@ -25,6 +25,8 @@ pub struct MissingRequest {
     pub state: Option<Header>,
     /// The height that a reader needed last.
     pub demanded: Option<BlockHeight>,
+    /// The block for which a reader last found no certificate within a proof's reach.
+    pub unproved: Option<BlockHeight>,
 }
 
 impl Default for MissingBlocks {
@@ -63,7 +65,11 @@ impl MissingBlocks {
         self.update(|request| request.demanded = Some(height));
     }
 
-    /// Changes whenever missing blocks were stored. The value is the lowest of them.
+    pub fn demand_certificate(&self, height: BlockHeight) {
+        self.update(|request| request.unproved = Some(height));
+    }
+
+    /// Changes whenever missing blocks were stored or proved. The value is the lowest of them.
     #[must_use]
     pub fn fetched(&self) -> watch::Receiver<BlockHeight> {
         self.fetched.subscribe()

@@ -3,6 +3,9 @@
 //! A pack begins after the one before it. It ends with the block that fills it, or before the first block
 //! of another hour. So replicas with the same blocks choose the same bounds, and one upload serves all.
 
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
 use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_chain::epoch::ShortId;
 use tributary_chain::{Body, Header};
@@ -16,6 +19,8 @@ use super::{HOUR_MS, PackedChain, Packs, PacksError, measure, names};
 
 /// Most blocks without a certificate in a row. Two such runs, in neighbouring packs, leave a proof in reach.
 const UNCERTIFIED_BLOCKS_MAX: u64 = DESCENDANTS_MAX as u64 / 2;
+/// How long a pack waits for one certificate from a peer. Perhaps none has it.
+const CERTIFICATE_WAIT: Duration = Duration::from_secs(120);
 const KEY_CHECK: &[u8] = b"packs";
 /// With nonce and tag.
 const KEY_CHECK_BYTES_MAX: u64 = 64;
@@ -26,6 +31,8 @@ pub struct Draft {
     first: BlockHeight,
     last: Option<Header>,
     bytes: u64,
+    /// The block whose certificate is being fetched, and since when.
+    awaited: Option<(BlockHeight, Instant)>,
 }
 
 impl Draft {
@@ -69,7 +76,12 @@ impl Packs {
         let stored = self.extend(chain, draft, recorded).and_then(|last| {
             let last = last.map(|last| self.own_block(chain, last)).transpose()?;
             let pack = last.map(|last| self.pack_id(draft.first, &last));
-            pack.map(|pack| self.store(&pack).map(|ids| (pack, ids))).transpose()
+            match pack {
+                Some(pack) if !self.awaits_certificate(of, &pack, draft)? => {
+                    self.store(&pack).map(|ids| Some((pack, ids)))
+                }
+                _ => Ok(None),
+            }
         });
         match stored {
             Ok(None) => Ok(false),
@@ -90,6 +102,23 @@ impl Packs {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether a certificate is being fetched, without which some blocks of the pack would have no proof.
+    fn awaits_certificate(
+        &self,
+        of: &PackedChain,
+        pack: &PackId,
+        draft: &mut Draft,
+    ) -> Result<bool, StorageFault> {
+        let certified = self.certified_here(pack)?;
+        let is_long = |run: &Range<u64>| run.end - run.start > UNCERTIFIED_BLOCKS_MAX;
+        let Some(run) = uncertified_runs(pack, &certified).find(is_long) else { return Ok(false) };
+        let height = BlockHeight::new(run.start + UNCERTIFIED_BLOCKS_MAX / 2);
+        draft.awaited.take_if(|(awaited, _)| *awaited != height);
+        let (_, since) = draft.awaited.get_or_insert((height, Instant::now()));
+        of.missing.demand_certificate(height);
+        Ok(since.elapsed() < CERTIFICATE_WAIT)
     }
 
     /// Uploads a pack unless the store has it. Then reads it from there, and verifies all of it.
@@ -209,7 +238,11 @@ impl Packs {
 }
 
 fn longest_uncertified(pack: &PackId, certified: &[BlockHeight]) -> u64 {
+    uncertified_runs(pack, certified).map(|run| run.end - run.start).max().unwrap_or(0)
+}
+
+fn uncertified_runs(pack: &PackId, certified: &[BlockHeight]) -> impl Iterator<Item = Range<u64>> {
     let starts = [pack.first].into_iter().chain(certified.iter().map(|height| height.next()));
     let ends = certified.iter().copied().chain([pack.last.next()]);
-    starts.zip(ends).map(|(start, end)| end.get() - start.get()).max().unwrap_or(0)
+    starts.zip(ends).map(|(start, end)| start.get()..end.get())
 }

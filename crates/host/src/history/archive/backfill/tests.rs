@@ -2,10 +2,13 @@
 
 use std::sync::Mutex;
 
+use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_replica::store::BlockStore as _;
 use tributary_storage::memory::{MemoryBlocks, MemoryDisk};
 
 use super::*;
+use crate::history::archive::descent;
+use crate::history::archive::history::ReadError;
 use crate::history::archive::verify::samples::{chain, forgeries, rules};
 use crate::history::archive::verify::stored;
 
@@ -143,6 +146,33 @@ async fn a_forged_block_is_not_believed_and_another_peer_is_asked() {
             assert!(!liar.asked().is_empty(), "{wrong}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_replica_that_caught_up_from_the_log_fetches_the_certificate_that_a_proof_needs() {
+    let honest = chain(DESCENDANTS_MAX as u64 + 100);
+    let changed = |change: &dyn Fn(&mut ArchivedBlock)| {
+        let mut blocks = honest.clone();
+        blocks.iter_mut().for_each(change);
+        Peer::with(blocks)
+    };
+    let (last, wanted) = (honest.last().unwrap(), BlockHeight::new(5));
+    let liar = changed(&|block| block.certificate.clone_from(&last.certificate));
+    let late = changed(&|block| _ = block.certificate.take_if(|_| block.header.height.get() < 40));
+    let replica = Replica::with([], vec![Peer::with(Vec::new()), liar.clone(), late]);
+    replica.store.put_blocks(&honest.iter().map(stored).collect::<Vec<_>>()).unwrap();
+    replica.store.put_certificate(&last.header, last.certificate.as_ref().unwrap()).unwrap();
+    let reader = Arc::clone(&replica.backfill.context.reader);
+    let proof = || descent::certified(&reader, wanted);
+    assert!(matches!(proof(), Err(ReadError::Uncertified { .. })));
+
+    replica.missing.demand_certificate(wanted);
+    replica.run_until(|_| proof().is_ok()).await;
+    let found = proof().unwrap().unwrap();
+    // A reply has the blocks 62 to 64.
+    assert_eq!(Some(found.certificate), honest[61].certificate);
+    assert_eq!(found.descendants.last(), Some(&honest[61].header));
+    assert_eq!(liar.asked(), [5..=32]);
 }
 
 #[tokio::test]
