@@ -9,6 +9,7 @@ use tributary_service::Topology;
 
 use super::fixture::{Fixture, WAIT};
 use crate::cluster::wait_until;
+use crate::versions::Programs;
 
 #[test]
 fn a_topology_of_format_1_is_read_from_its_proof_and_the_ledger_and_can_change() {
@@ -26,7 +27,16 @@ fn a_topology_of_format_1_is_read_from_its_proof_and_the_ledger_and_can_change()
     });
 }
 
-pub fn write(fixture: &Fixture) {
+#[test]
+fn processes_follow_a_move_that_comes_right_after_the_first_topology() {
+    let fixture = Fixture::new(Programs::today());
+    create_and_publish(&fixture);
+    fixture.run("machines set-address relay-1 127.0.0.2 --cluster operator");
+    let topology = Topology::load(&fixture.path("cluster/topology.toml")).expect("a topology");
+    assert_eq!(topology.relays[0].http.ip().to_string(), "127.0.0.2");
+}
+
+fn create_and_publish(fixture: &Fixture) {
     fixture.create("--chains 1 --replicas 1 --relays 2", &[]);
     fixture.open_accounts();
     fs::create_dir(fixture.path("operator")).expect("created");
@@ -34,6 +44,10 @@ pub fn write(fixture: &Fixture) {
         symlink(format!("../cluster/{name}"), fixture.path("operator").join(name)).expect("linked");
     }
     publish(fixture, "");
+}
+
+pub fn write(fixture: &Fixture) {
+    create_and_publish(fixture);
     wait_until("the proof is stored", WAIT, || fixture.path("cluster/topology.proof").is_file());
     fixture.record_answers(&["machines list --cluster operator"]);
     fixture.run("cluster down");

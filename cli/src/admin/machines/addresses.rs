@@ -221,6 +221,9 @@ async fn change(
         listing.commit(before).await?;
         let stays = |it: &ProcessView| !hosts.contains_key(machine_of_name(&it.name));
         wait_until_followed(listing, |it| it.status.is_some() || stays(it)).await?;
+    } else if after != before {
+        // The ledger may have got the old address only a moment ago.
+        wait_until_followed(listing, |it| it.status.is_some()).await?;
     }
     listing.commit(&after).await?;
     if after != before {
