@@ -115,8 +115,9 @@ impl Chain {
         if (1..).take(further).any(|number| self.ids.contains(own.id.leg(number))) {
             return Err(IdReused.into());
         }
-        if own.kind == PaymentKind::Redeem && !self.shape.has_moves {
-            self.check_home(own.credit)?;
+        // Only a customer can have moved, and so have the issuer of another chain.
+        if own.kind == PaymentKind::Redeem && !(self.shape.has_moves && own.debit.is_user()) {
+            return self.check_home(own.credit);
         }
         self.open_issuer(own)
     }
