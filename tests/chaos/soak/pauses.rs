@@ -37,7 +37,7 @@ impl fmt::Display for Event {
     }
 }
 
-/// Sleeps and syncs a small file in turns. Returns the stalls of the disk or the scheduler.
+/// Syncs a small file ten times a second. Returns the stalls of the disk or the scheduler.
 pub fn watch_machine(folder: &Path, begin: Instant, is_over: &AtomicBool) -> Result<Vec<Event>> {
     let (file, mut stalls) = (File::create(folder.join("probe"))?, Vec::new());
     let mut from = begin.elapsed() + PROBE_INTERVAL;
