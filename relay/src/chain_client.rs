@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tributary_ledger::Genesis;
 use tributary_transport::witnesses::confirm_unless_raft;
-use tributary_transport::{Backoff, PeerLink};
+use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::ChainId;
 use tributary_types::verify::RecentSignatures;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
@@ -92,9 +92,9 @@ impl ChainClient {
 
     /// Whether this replica knows [`NodeRequest::OutgoingToPeers`].
     pub(crate) async fn takes_shared_polls(&self, turn: usize) -> Result<bool, AskError> {
-        let Some(link) = self.link_of(turn) else { return Ok(false) };
-        let takes = link.takes_shared_polls().await;
-        takes.map_err(|error| AskError::Silent { chain: self.chain, last: error.to_string() })
+        let silent = |last| AskError::Silent { chain: self.chain, last };
+        let link = self.link_of(turn).map_err(silent)?;
+        link.takes_shared_polls().await.map_err(|error| silent(error.to_string()))
     }
 
     /// Asks one replica once. `wait_ms` is how long the replica may hold the request open.
@@ -198,17 +198,37 @@ impl ChainClient {
         payload: Bytes,
         deadline: Instant,
     ) -> Result<NodeReply, String> {
-        let link = self.link_of(turn).ok_or_else(|| "the topology has no replica".to_owned())?;
-        match timeout_at(deadline, link.request(payload)).await {
+        let link = self.link_of(turn)?;
+        // A replica that hangs, or whose machine has lost power, closes no connection.
+        let is_passed_over = async {
+            link.falls_silent().await;
+            self.hears_a_replica()
+        };
+        let reply = tokio::select! {
+            biased;
+            true = is_passed_over => return Err(format!("{} is silent", link.name())),
+            reply = timeout_at(deadline, link.request(payload)) => reply,
+        };
+        match reply {
             Ok(Ok(bytes)) => decode(&bytes).map_err(|error| error.to_string()),
             Ok(Err(error)) => Err(error.to_string()),
             Err(_) => Err(format!("{} did not answer in time", link.name())),
         }
     }
 
-    fn link_of(&self, turn: usize) -> Option<PeerLink> {
-        let links = self.links.borrow();
-        links.get(turn % links.len().max(1)).map(|(_, link)| link.clone())
+    /// A request waits for a connection, which is in vain while another replica could answer.
+    fn link_of(&self, turn: usize) -> Result<PeerLink, String> {
+        let turn = turn % self.replicas();
+        let link = self.links.borrow().get(turn).map(|(_, link)| link.clone());
+        let link = link.ok_or("the topology has no replica")?;
+        if !link.is_connected() && self.hears_a_replica() {
+            return Err(RequestError::NotConnected(link.address()).to_string());
+        }
+        Ok(link)
+    }
+
+    fn hears_a_replica(&self) -> bool {
+        self.links.borrow().iter().any(|(_, link)| link.is_heard())
     }
 
     fn turn_of(&self, validator: u16) -> Option<usize> {

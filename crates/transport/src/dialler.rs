@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -229,7 +229,7 @@ impl Dialler {
         let session = Arc::new(Session {
             connection: connection.clone(),
             is_on_this_machine: streams.are_unix_sockets,
-            is_silent: AtomicBool::new(false),
+            is_silent: watch::Sender::new(false),
             requests,
             messages,
             urgent: streams.urgent.is_some().then_some(urgent),
@@ -248,6 +248,10 @@ impl Dialler {
             write_frames(urgent_queue, streams.urgent?, stats).await;
             Some(())
         };
+        let described = match self.expected.role {
+            RoleKind::Node => self.described_peer(),
+            _ => format!("the router at {}", self.address),
+        };
         let end = tokio::select! {
             Some(()) = urgent_written => End::Broken,
             () = write_frames(request_queue, streams.requests, stats) => End::Broken,
@@ -256,7 +260,7 @@ impl Dialler {
             _ = connection.closed() => End::Broken,
             () = self.peer_ends(silence_probe, &connection) => End::PortClosed,
             () = sessions.closed() => End::Unused,
-            never = session.watch_silence(), if self.watches_silence() => match never {},
+            never = session.watch_silence(&described), if self.watches_silence() => match never {},
         };
         let reason = connection.close_reason();
         let is_closed = || streams.are_unix_sockets && probe.is_some_and(Probe::is_refused);
@@ -278,9 +282,9 @@ impl Dialler {
         is_wanted.then_some(())
     }
 
-    /// Elections and detours deal with a silent node.
+    /// Elections and detours deal with a silent node. But a relay's long polls also go to followers.
     fn watches_silence(&self) -> bool {
-        self.expected.role != RoleKind::Node
+        self.expected.role != RoleKind::Node || self.endpoint.role() == RoleKind::Relay
     }
 
     /// A detour would keep a connection to the peer's old address alive for ever. A direct one stays
@@ -380,15 +384,19 @@ impl Dialler {
         self.report_outage("no process listens on its port");
     }
 
+    fn described_peer(&self) -> String {
+        let role = || format!("the {}", self.expected.role);
+        format!("{} at {}", self.expected.name.clone().unwrap_or_else(role), self.address)
+    }
+
     fn report_outage(&self, reason: &str) {
         let Some(seconds) = self.outage.fails(reason, Instant::now().into_std()) else { return };
-        let role = format!("the {}", self.expected.role);
-        let (peer, address) = (self.expected.name.as_ref().unwrap_or(&role), self.address);
+        let peer = self.described_peer();
         match seconds {
-            0 => tracing::warn!("{peer} at {address} is out of reach: {reason}"),
+            0 => tracing::warn!("{peer} is out of reach: {reason}"),
             _ => tracing::warn!(
-                "{peer} at {address} has been out of reach for {seconds} s: {reason}. Check that \
-                 it runs, and that UDP passes"
+                "{peer} has been out of reach for {seconds} s: {reason}. Check that it runs, and \
+                 that UDP passes"
             ),
         }
     }

@@ -51,11 +51,11 @@ pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub const IDLE_WAIT: Duration = Duration::from_secs(10);
 /// How often an idle connection sends a datagram.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
-/// The same for a link to a router or an observer, whose silence must be noticed soon.
+/// The same for a link whose silence must be noticed soon: to a router or an observer, or of a relay.
 pub const ROUTER_KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);
-/// A router is silent after this time without a datagram, or three round trips if those take longer.
+/// A peer is silent after this time without a datagram, or three round trips if those take longer.
 pub const SILENCE_WAIT: Duration = Duration::from_secs(1);
-/// How often a link, or a request that waits, checks whether its router is silent.
+/// How often a link, or a request that waits, checks whether its peer is silent.
 pub const SILENCE_LOOK_INTERVAL: Duration = Duration::from_millis(200);
 /// How often the port of a silent peer is probed.
 pub const PROBE_INTERVAL: Duration = Duration::from_millis(50);

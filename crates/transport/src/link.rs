@@ -5,8 +5,9 @@
 
 use std::collections::HashMap;
 use std::convert::Infallible;
+use std::future::pending;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -84,7 +85,7 @@ pub(crate) struct Session {
     pub(crate) connection: Connection,
     /// Whether it uses UNIX sockets.
     pub(crate) is_on_this_machine: bool,
-    pub(crate) is_silent: AtomicBool,
+    pub(crate) is_silent: watch::Sender<bool>,
     pub(crate) requests: FrameSender,
     pub(crate) messages: FrameSender,
     /// `None` if urgent messages go with the others.
@@ -141,16 +142,30 @@ impl PeerLink {
     }
 
     /// Whether the peer is connected, but has sent nothing for [`SILENCE_WAIT`]. A peer that is only
-    /// slow still acknowledges keep-alives. Always `false` for a node.
+    /// slow still acknowledges keep-alives. Of a node, only a relay learns that.
     #[must_use]
     pub fn is_silent(&self) -> bool {
-        self.session.borrow().as_ref().is_some_and(|it| it.is_silent.load(Ordering::Relaxed))
+        self.session.borrow().as_ref().is_some_and(|it| *it.is_silent.borrow())
+    }
+
+    /// Returns once the peer is [silent](Self::is_silent).
+    pub async fn falls_silent(&self) {
+        let mut sessions = self.session.clone();
+        loop {
+            let silence = sessions.borrow_and_update().as_ref().map(|it| it.is_silent.subscribe());
+            let is_silent = async { silence?.wait_for(|it| *it).await.ok().map(drop) };
+            tokio::select! {
+                Some(()) = is_silent => return,
+                Ok(()) = sessions.changed() => {}
+                else => pending().await,
+            }
+        }
     }
 
     /// Whether the peer is connected and not [silent](Self::is_silent).
     #[must_use]
     pub fn is_heard(&self) -> bool {
-        self.session.borrow().as_ref().is_some_and(|it| !it.is_silent.load(Ordering::Relaxed))
+        self.session.borrow().as_ref().is_some_and(|it| !*it.is_silent.borrow())
     }
 
     /// Whether the peer's program is of the first release, which knows no later requests. Waits
@@ -391,8 +406,7 @@ impl Session {
 
     /// Keeps `is_silent` up to date. It counts its checks instead of the elapsed time, so that a
     /// process that was frozen itself does not blame its peers.
-    pub(crate) async fn watch_silence(&self) -> Infallible {
-        let address = self.connection.remote_address();
+    pub(crate) async fn watch_silence(&self, peer: &str) -> Infallible {
         let (mut before, mut quiet) = (self.connection.stats().udp_rx.datagrams, Duration::ZERO);
         loop {
             sleep(SILENCE_LOOK_INTERVAL).await;
@@ -400,9 +414,10 @@ impl Session {
             quiet = if received == before { quiet + SILENCE_LOOK_INTERVAL } else { Duration::ZERO };
             before = received;
             let is_silent = quiet >= SILENCE_WAIT.max(self.connection.rtt() * 3);
-            match (self.is_silent.swap(is_silent, Ordering::Relaxed), is_silent) {
-                (false, true) => tracing::warn!("the router at {address} is silent"),
-                (true, false) => tracing::info!("the router at {address} answers again"),
+            let changes = |known: &mut bool| std::mem::replace(known, is_silent) != is_silent;
+            match (self.is_silent.send_if_modified(changes), is_silent) {
+                (true, true) => tracing::warn!("{peer} is silent"),
+                (true, false) => tracing::info!("{peer} answers again"),
                 _ => {}
             }
         }

@@ -1,9 +1,10 @@
-//! How a relay finds the leader if more than one replica claims to lead.
+//! How a relay finds the leader if more than one replica claims to lead, or if one hangs.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::runtime::{Builder, Handle};
 use tributary_chain::ValidatorSet;
 use tributary_relay::chain_client::ChainClient;
 use tributary_relay::destination;
@@ -46,15 +47,19 @@ fn leads(cursor: u64) -> NodeReply {
     NodeReply::Delivered(vec![Ok(cursor)])
 }
 
-/// Waits for the connections, because a relay passes over a replica whose handshake is slow.
 async fn start<const N: usize>(replies: [NodeReply; N]) -> (ChainClient, [Listener; N]) {
+    start_on(replies.map(|reply| (reply, Handle::current()))).await
+}
+
+/// Waits for the connections, because a relay passes over a replica whose handshake is slow.
+async fn start_on<const N: usize>(nodes: [(NodeReply, Handle); N]) -> (ChainClient, [Listener; N]) {
     let authority = CertificateAuthority::create("test", 1).unwrap();
     let (node, relay) = (credentials(&authority, Role::Node), credentials(&authority, Role::Relay));
-    let listen = |reply| {
-        let handler = Arc::new(Parrot(reply));
+    let listen = |(reply, runtime): (NodeReply, Handle)| {
+        let (handler, _entered) = (Arc::new(Parrot(reply)), runtime.enter());
         Listener::bind("127.0.0.1:0".parse().unwrap(), &node, UnixSockets::Off, handler).unwrap()
     };
-    let listeners = replies.map(listen);
+    let listeners = nodes.map(listen);
     let endpoint = Endpoint::client(&relay).unwrap();
     let link = |listener: &Listener| {
         endpoint.connect(listener.local_addr().unwrap(), Expected::any(RoleKind::Node))
@@ -88,6 +93,34 @@ async fn a_claimed_leader_is_used_until_the_relay_searches_again() {
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(99)));
     assert_eq!(replicas.seek_leader(1, &request).await, Ok(leads(5)));
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(5)));
+}
+
+#[tokio::test]
+async fn a_hanging_replica_is_passed_over_until_it_answers_again() {
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let nodes = [(leads(1), runtime.handle().clone()), (leads(2), Handle::current())];
+    let (replicas, _nodes) = start_on(nodes).await;
+    let (hangs, has_hung) = tokio::sync::oneshot::channel();
+    let (resume, resumed) = std::sync::mpsc::channel::<()>();
+    runtime.spawn(async move {
+        hangs.send(()).unwrap();
+        resumed.recv().unwrap_err();
+    });
+    has_hung.await.unwrap();
+    let request = NodeRequest::Query { chain: CHAIN, query: Query::Channels };
+    let long_poll = replicas.ask_one(0, &request, 60_000).await;
+    let while_hanging = replicas.ask_leader(&request).await;
+    drop(resume);
+    let answers_again = async {
+        while replicas.ask_one(0, &request, 0).await != Ok(leads(1)) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let answers_again = tokio::time::timeout(Duration::from_secs(30), answers_again).await;
+    runtime.shutdown_background();
+    let error = long_poll.unwrap_err().to_string();
+    assert!(error.ends_with(" is silent"), "{error}");
+    assert_eq!((while_hanging, answers_again), (Ok(leads(2)), Ok(())));
 }
 
 #[tokio::test]
