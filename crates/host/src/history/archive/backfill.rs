@@ -20,6 +20,7 @@
 mod certificates;
 mod search;
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -98,8 +99,8 @@ pub struct Backfill<S> {
     /// Failed attempts to fill a gap since the last success.
     failures: usize,
     retry_wait_ms: u64,
-    /// A block for which no peer had a certificate, and when they may be asked again.
-    unprovable: Option<(BlockHeight, Instant)>,
+    /// The blocks for which the peers have lately given all certificates that they have, and when.
+    searched: BTreeMap<BlockHeight, Instant>,
 }
 
 impl<S: BlockSource> Backfill<S> {
@@ -115,7 +116,7 @@ impl<S: BlockSource> Backfill<S> {
             next_peer: 0,
             failures: 0,
             retry_wait_ms: RETRY_WAIT_MS_MIN,
-            unprovable: None,
+            searched: BTreeMap::new(),
         }
     }
 

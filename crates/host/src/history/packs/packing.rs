@@ -19,8 +19,9 @@ use super::{HOUR_MS, PackedChain, Packs, PacksError, measure, names};
 
 /// Most blocks without a certificate in a row. Two such runs, in neighbouring packs, leave a proof in reach.
 const UNCERTIFIED_BLOCKS_MAX: u64 = DESCENDANTS_MAX as u64 / 2;
-/// How long a pack waits for one certificate from a peer. Perhaps none has it.
-const CERTIFICATE_WAIT: Duration = Duration::from_secs(120);
+/// How long a pack waits for certificates, since perhaps no peer has them. It must outlast an outage
+/// of the peers: those that have more certificates take the uploaded pack for damaged.
+const CERTIFICATE_WAIT: Duration = Duration::from_hours(6);
 const KEY_CHECK: &[u8] = b"packs";
 /// With nonce and tag.
 const KEY_CHECK_BYTES_MAX: u64 = 64;
@@ -31,8 +32,8 @@ pub struct Draft {
     first: BlockHeight,
     last: Option<Header>,
     bytes: u64,
-    /// The block whose certificate is being fetched, and since when.
-    awaited: Option<(BlockHeight, Instant)>,
+    /// Since when the pack waits for certificates, and how often it has asked for one.
+    awaited: Option<(Instant, usize)>,
 }
 
 impl Draft {
@@ -113,11 +114,15 @@ impl Packs {
     ) -> Result<bool, StorageFault> {
         let certified = self.certified_here(pack)?;
         let is_long = |run: &Range<u64>| run.end - run.start > UNCERTIFIED_BLOCKS_MAX;
-        let Some(run) = uncertified_runs(pack, &certified).find(is_long) else { return Ok(false) };
-        let height = BlockHeight::new(run.start + UNCERTIFIED_BLOCKS_MAX / 2);
-        draft.awaited.take_if(|(awaited, _)| *awaited != height);
-        let (_, since) = draft.awaited.get_or_insert((height, Instant::now()));
-        of.missing.demand_certificate(height);
+        let runs: Vec<_> = uncertified_runs(pack, &certified).filter(is_long).collect();
+        if runs.is_empty() {
+            return Ok(false);
+        }
+        let (since, asked) = draft.awaited.get_or_insert((Instant::now(), 0));
+        // In turn, so that a run which no peer can fill holds up no other.
+        let run = &runs[*asked % runs.len()];
+        *asked += 1;
+        of.missing.demand_certificate(BlockHeight::new(run.start + UNCERTIFIED_BLOCKS_MAX / 2));
         Ok(since.elapsed() < CERTIFICATE_WAIT)
     }
 

@@ -34,7 +34,8 @@ impl<S: BlockSource> Backfill<S> {
         &mut self,
         height: BlockHeight,
     ) -> Result<(), StorageFault> {
-        if self.unprovable.is_some_and(|(it, until)| it == height && Instant::now() < until) {
+        self.searched.retain(|_, at| at.elapsed() < Duration::from_millis(RETRY_WAIT_MS_MAX));
+        if self.searched.contains_key(&height) {
             return Ok(());
         }
         let (peers, mut low) = ((self.context.peers)(), height.get());
@@ -44,8 +45,7 @@ impl<S: BlockSource> Backfill<S> {
             let high = low.next_multiple_of(SIGNED_HEIGHTS);
             if high - height.get() > DESCENDANTS_MAX as u64 {
                 tracing::warn!(chain = %self.context.rules.chain, "no peer proves block {height}");
-                let until = Instant::now() + Duration::from_millis(RETRY_WAIT_MS_MAX);
-                self.unprovable = Some((height, until));
+                self.searched.insert(height, Instant::now());
                 break;
             }
             for peer in std::mem::take(&mut useful) {
@@ -53,6 +53,7 @@ impl<S: BlockSource> Backfill<S> {
                 match self.ask_for_certificate(&peers[peer], within).await? {
                     Reply::Stored => {
                         self.next_peer = peer;
+                        self.searched.insert(height, Instant::now());
                         self.context.missing.tell_fetched(height);
                         return Ok(());
                     }
