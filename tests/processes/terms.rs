@@ -192,6 +192,12 @@ fn a_split_with_a_key_is_paid_once_across_a_crash() {
     assert_eq!(legs[0], json!([first["legs"][1]]));
     cluster.says("pay ann shop 1 --key b --keep-key 1h", 2, &["at least 24h"]);
     cluster.says("rules set --settlement-interval 150ms", 0, &["changed after block", "150ms"]);
+    cluster.says("chains add", 0, &["now settles every 150ms"]);
+    let rules = cluster.json(&["rules", "show"]);
+    assert!(
+        rules.as_array().unwrap().iter().all(|it| it["settlement_interval_ms"] == 150),
+        "{rules}"
+    );
     cluster.says("rules set --settlement-interval 31s", 2, &["between 1ms and 30s"]);
     cluster.says("rules set --keys-max 1", 0, &["changed after block"]);
     cluster.says("pay ann shop 1 --key b", 1, &["too_many_keys"]);

@@ -16,8 +16,8 @@ use super::drains::Drains;
 use super::engine::switch_added;
 use super::moves::{self, Wanted};
 use super::operator_orders::{
-    CHAIN_WAIT, Options, check_first_use, not_started_here, order, read, upgrade_added_chains,
-    watch,
+    CHAIN_WAIT, Options, check_first_use, give_usual_interval, not_started_here, order, read,
+    upgrade_added_chains, watch,
 };
 use crate::admin::machines::listing::{Listing, tidy_topology};
 use crate::admin::machines::moves::{key_of, node_for};
@@ -153,13 +153,7 @@ async fn prepare_for_slots(
     engine: EngineKind,
 ) -> Result<()> {
     upgrade_added_chains(client, root, &[id], &[]).await?;
-    let usual_ms = client.admin().settlement_interval_ms(client.genesis().hf_chain()).await?;
-    if usual_ms != client.genesis().parameters.settlement_interval_ms {
-        tell(&format!(
-            "A new chain has the settlement interval of the genesis: run `rules set \
-             --settlement-interval {usual_ms}ms` again."
-        ));
-    }
+    give_usual_interval(client, &[id]).await?;
     if engine.is_raft() { Ok(()) } else { switch_added(client, root, id).await }
 }
 

@@ -18,7 +18,8 @@ use tributary_routing::{RouteTable, plan};
 
 use super::drains::{Drains, Wish, emptied};
 use super::operator_orders::{
-    Options, check_first_use, order, read, upgrade_added_chains, user_chains, watch,
+    Options, check_first_use, give_usual_interval, order, read, upgrade_added_chains, user_chains,
+    watch,
 };
 use super::placed_slots;
 use super::stuck::{Stuck, why_frozen, why_never};
@@ -231,6 +232,7 @@ pub async fn order_moves(
     let givers = shape.routes.misplaced(&ranges).map(|(giver, _)| giver);
     let involved: Vec<_> = givers.chain(receivers.clone()).collect();
     upgrade_added_chains(client, root, &involved, &receivers).await?;
+    give_usual_interval(client, &receivers).await?;
     // Before the order, whose outcome may stay unknown.
     drains.note(wishes);
     drains.note(emptied(&shape.routes, &future_table(shape)?.with(&ranges)?));

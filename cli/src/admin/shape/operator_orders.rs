@@ -1,10 +1,12 @@
 //! What the commands that change the cluster share: read its shape, give a chain an order, and watch.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use tributary_chain::set_rules::SetSettlement;
 use tributary_client::{
     AdminAction, AsOf, ChainId, ChainKind, ChainStatus, ChangeValidators, Client, ItemError,
     OperationError, RulesError, ShapeChange, ShapeView, ValidatorOrder,
@@ -117,6 +119,27 @@ pub async fn upgrade_added_chains(
         return Err(error.context(format!("chain {chain} needs rules version {version} for slots")));
     }
     tell(&format!("warning: an added chain keeps older rules until `rules upgrade`: {error:#}"));
+    Ok(())
+}
+
+/// An added chain begins with the settlement interval of the genesis. This gives it that of the HF chain.
+pub async fn give_usual_interval(client: &Client, chains: &[ChainId]) -> Result<()> {
+    let (admin, genesis) = (client.admin(), client.genesis());
+    let first_ms = genesis.parameters.settlement_interval_ms;
+    let added = BTreeSet::from_iter(chains.iter().filter(|it| genesis.chain(**it).is_none()));
+    for &chain in added {
+        let interval_ms = admin.settlement_interval_ms(genesis.hf_chain()).await?;
+        if interval_ms == first_ms || admin.settlement_interval_ms(chain).await? != first_ms {
+            continue;
+        }
+        tell(&match admin.order_settlement(&[SetSettlement { chain, interval_ms }]).await {
+            Ok(_) => format!("Chain {chain} now settles every {interval_ms}ms, as the others do."),
+            Err(error) => format!(
+                "warning: chain {chain} settles every {first_ms}ms until `rules set \
+                 --settlement-interval {interval_ms}ms`: {error}"
+            ),
+        });
+    }
     Ok(())
 }
 
