@@ -110,7 +110,16 @@ pub async fn run(root: &Path, command: PeopleCommand, format: Format) -> Result<
         }
         PeopleCommand::Role(arguments) => {
             let grant = arguments.resolve(root).await?;
+            let (name, all) = (arguments.name.to_ascii_lowercase(), people::list(database).await?);
             people::set_grant(database, ACTOR, &arguments.name, &grant).await?;
+            if let Some(before) = all.iter().find(|it| it.name == name && lifts(&grant, &it.grant))
+            {
+                tell(&format!(
+                    "warning: {name} was {}. To keep a restriction, repeat the command with its \
+                     --merchant or --limit.",
+                    before.grant
+                ));
+            }
             print_line!("{} is now {grant}, and must sign in again.", arguments.name)
         }
         PeopleCommand::Unlock { name } => {
@@ -126,6 +135,12 @@ pub async fn run(root: &Path, command: PeopleCommand, format: Format) -> Result<
             print_line!("{name} is removed, and erased from the log.")
         }
     }
+}
+
+/// Whether the new grant lacks a restriction of the old one.
+fn lifts(new: &Grant, old: &Grant) -> bool {
+    (old.merchant.is_some() && new.merchant.is_none())
+        || (!old.limits.is_empty() && new.limits.is_empty())
 }
 
 impl GrantArguments {

@@ -155,6 +155,7 @@ fn a_person_needs_both_factors_and_loses_access_at_every_gateway() {
     wait_until("the database", WAIT, || form(&one, &eve, "cluster/abort", &abort).status == 409);
 
     cluster.says("people role eve --role viewer", 0, &[]);
+    cluster.says("people role sam --role support", 0, &["warning: sam was support"]);
     cluster.says("people remove sam --erase", 0, &[]);
     ends(&eve);
     ends(&sam);
