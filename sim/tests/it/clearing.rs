@@ -44,7 +44,7 @@ const LINES: &[&str] = &[
     "clearing: within the share",
 ];
 /// These seeds reach all lines. Further ones run only if they no longer do.
-const SEEDS: [u64; 5] = [118, 111, 112, 114, 100];
+const SEEDS: [u64; 3] = [118, 100, 115];
 
 #[test]
 fn no_debt_exceeds_its_cover_and_every_window_is_exact() {

@@ -52,7 +52,7 @@ const LINES: &[&str] = &[
     "exchange: two quotes",
 ];
 /// These seeds reach all lines. Further ones run only if they no longer do.
-const SEEDS: [u64; 3] = [41, 56, 65];
+const SEEDS: [u64; 3] = [2, 5, 29];
 
 #[test]
 fn a_quote_pays_once_and_all_legs_end_alike_through_faults_and_moves() {

@@ -33,5 +33,5 @@ fn the_operator_completes_every_kind_of_order() {
         "validators: never comes",
         "validators: switched off",
     ];
-    reach(&lines, [202, 201].into_iter().chain(201..=220), |_| given.clone());
+    reach(&lines, 201..=220, |_| given.clone());
 }

@@ -1,27 +1,16 @@
 //! Runs with tiny sealed pages reach what they are there for.
 
-use std::ops::RangeInclusive;
+use tributary_sim::scenario::Overrides;
 
-use tributary_sim::run::run;
-use tributary_sim::scenario::{Overrides, Scenario};
+use crate::coverage::reach;
 
-/// Runs these seeds until each line of the tally has been counted.
-fn reach(mut never: Vec<&str>, growth: bool, seeds: RangeInclusive<u64>) {
-    let given = Overrides { growth: Some(growth), sealing: Some(true), ..Overrides::default() };
-    for seed in seeds {
-        let report = run(&Scenario::draw(seed, &given), false).unwrap();
-        assert_eq!(report.failure, None, "seed {seed}");
-        never.retain(|what| report.tally.of(what) == 0);
-        if never.is_empty() {
-            return;
-        }
-    }
-    panic!("no seed reaches {never:?}");
+fn sealing(growth: bool) -> Overrides {
+    Overrides { growth: Some(growth), sealing: Some(true), ..Overrides::default() }
 }
 
 #[test]
 fn pages_answer_and_take_room_until_they_are_dropped() {
-    let wanted = vec![
+    let wanted = [
         "sealed: page of keys",
         "sealed: page of references",
         "sealed: page of refunded sums",
@@ -34,12 +23,12 @@ fn pages_answer_and_take_room_until_they_are_dropped() {
         "sealed: no room until a page is dropped",
         "sealed: room only because references are apart",
     ];
-    reach(wanted, false, 1..=30);
+    reach(&wanted, 1..=30, |_| sealing(false));
 }
 
 #[test]
 fn slots_with_pages_leave_and_return_and_their_moves_are_repeated() {
-    let wanted = vec![
+    let wanted = [
         "sealed: keys are copied for a move",
         "sealed: refunded sums are copied for a move",
         "sealed: a key answers after a move",
@@ -49,5 +38,5 @@ fn slots_with_pages_leave_and_return_and_their_moves_are_repeated() {
         "sealed: a key of older rules answers",
         "growth: order aborted",
     ];
-    reach(wanted, true, 1..=30);
+    reach(&wanted, 1..=30, |_| sealing(true));
 }

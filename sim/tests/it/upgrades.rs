@@ -49,7 +49,8 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
     let never: Vec<_> = wanted.filter(|what| outcome.tally.of(what) == 0).collect();
     if !never.is_empty() {
         let first = bounds.first_seed;
-        reach(&never, first + outcome.seeds..first + bounds.seeds_max, |_| given.clone());
+        let later = first + outcome.seeds..first + bounds.seeds_max;
+        reach(&never, [214].into_iter().chain(later), |_| given.clone());
     }
 }
 
@@ -71,7 +72,8 @@ fn version_9_has_racing_cancellations_transactions_credit_and_escrows() {
         "escrow: captured",
         "escrow: voided",
     ];
-    reach(&lines, 1..40, |_| Overrides { last_rules: Some(9), ..Overrides::default() });
+    let seeds = [11, 14, 17].into_iter().chain(1..40);
+    reach(&lines, seeds, |_| Overrides { last_rules: Some(9), ..Overrides::default() });
 }
 
 #[test]
