@@ -1,6 +1,7 @@
 //! The table of bugs. Each bug replaces a text that one file contains exactly once.
 
 use std::fs;
+use std::ops::Range;
 
 use anyhow::{Context, Result, bail};
 use toml::{Table, Value};
@@ -10,6 +11,7 @@ use crate::command;
 /// The table, from the root of the checkout.
 const TABLE: &str = "sim/sabotage/bugs.toml";
 
+#[cfg_attr(test, derive(Default))]
 pub struct Bug {
     pub name: String,
     /// Path from the root.
@@ -44,17 +46,28 @@ pub fn read() -> Result<Vec<Bug>> {
 }
 
 impl Bug {
-    /// Returns the file's text with the bug. Fails unless the text to replace occurs exactly once.
+    /// Returns the file's text with the bug.
     pub fn put_into(&self, text: &str) -> Result<String> {
-        match text.matches(&self.find).count() {
-            1 => Ok(text.replacen(&self.find, &self.replace, 1)),
-            count => bail!(
-                "{}: the text to replace occurs {count} times in {}:\n{}",
-                self.name,
-                self.file,
-                self.find
-            ),
+        let mut changed = text.to_owned();
+        changed.replace_range(self.place_in(text)?, &self.replace);
+        Ok(changed)
+    }
+
+    /// Fails unless the text to replace occurs exactly once.
+    pub fn place_in(&self, text: &str) -> Result<Range<usize>> {
+        let Self { name, file, find, .. } = self;
+        match Vec::from_iter(text.match_indices(find))[..] {
+            [(start, _)] => Ok(start..start + find.len()),
+            ref all => {
+                bail!("{name}: the text to replace occurs {} times in {file}:\n{find}", all.len())
+            }
         }
+    }
+
+    /// It is named after the text that it replaces.
+    #[cfg(test)]
+    pub fn replacing(find: &str, replace: &str) -> Self {
+        Self { name: find.into(), find: find.into(), replace: replace.into(), ..Self::default() }
     }
 }
 

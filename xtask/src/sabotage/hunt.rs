@@ -1,7 +1,8 @@
-//! Builds a copy with a bug and simulates it until a seed fails.
+//! Builds a copy with bugs, and simulates each until a seed fails.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use super::bugs::Bug;
+use super::switches;
 use super::tree::Tree;
 use crate::command;
 use crate::command::target_dir;
@@ -23,8 +25,12 @@ const VIOLATION: &str = "VIOLATION of ";
 pub struct Hunter {
     tree: Tree,
     build: PathBuf,
-    /// The simulator without any bug.
-    untouched: PathBuf,
+    /// The simulator with the switches.
+    switched: PathBuf,
+    /// The names of the bugs that have a switch.
+    switches: BTreeSet<String>,
+    /// The files with switches, without them.
+    originals: BTreeMap<String, String>,
     seeds: u64,
 }
 
@@ -36,60 +42,74 @@ pub struct Found {
 }
 
 impl Hunter {
-    /// Copies the checkout and builds it without a bug.
-    pub fn prepare(seeds: u64) -> Result<Self> {
+    /// Copies the checkout, and builds it with a switch for each bug that can have one.
+    pub fn prepare(bugs: &[Bug], seeds: u64) -> Result<Self> {
         let folder = target_dir()?.join("sabotage");
         let tree = Tree::copy(folder.join("tree"))?;
-        let (build, untouched) = (folder.join("build"), folder.join("sim-untouched"));
-        let hunter = Self { tree, build, untouched, seeds };
-        let built = hunter.build().context("the code without a bug")?;
-        fs::copy(built, &hunter.untouched).context("keeping the untouched simulator")?;
+        let (mut switches, mut originals) = (BTreeSet::new(), BTreeMap::new());
+        for file in BTreeSet::from_iter(bugs.iter().map(|bug| &bug.file)) {
+            let here = Vec::from_iter(bugs.iter().filter(|bug| bug.file == *file));
+            let original = tree.read(file)?;
+            let (text, names) = switches::put_into(&original, &here).context(file.clone())?;
+            tree.write(file, &text)?;
+            switches.extend(names.into_iter().map(str::to_owned));
+            originals.insert(file.clone(), original);
+        }
+        let (build, switched) = (folder.join("build"), folder.join("sim-switched"));
+        let hunter = Self { tree, build, switched, switches, originals, seeds };
+        let built = hunter.build().context("the code with switches")?;
+        fs::copy(built, &hunter.switched).context("keeping the simulator with switches")?;
         Ok(hunter)
     }
 
-    /// Puts a bug into the copy, searches for it, and restores the copy.
-    ///
-    /// # Errors
-    /// The bug does not apply or does not build, or the seed that finds it also fails without it.
-    pub fn hunt(&self, bug: &Bug) -> Result<Option<Found>> {
-        let text = self.tree.read(&bug.file)?;
-        self.tree.write(&bug.file, &bug.put_into(&text)?)?;
-        let found = self.build().and_then(|built| self.first_failure(&built, bug));
-        self.tree.write(&bug.file, &text)?;
-        let found = found.with_context(|| bug.name.clone())?;
-        if let Some(found) = &found
-            && let Some(checker) = failure(&self.untouched, found.seeds, bug)?
-        {
-            let seed = found.seeds;
-            bail!("{}: {checker} also fails at seed {seed} without the bug", bug.name);
-        }
-        Ok(found)
+    /// Any other bug needs a build of its own, so only one of those can be hunted at a time.
+    pub fn has_switch(&self, bug: &Bug) -> bool {
+        self.switches.contains(&bug.name)
     }
 
-    fn first_failure(&self, simulator: &Path, bug: &Bug) -> Result<Option<Found>> {
+    /// # Errors
+    /// The bug does not build, or the seed that finds it also fails without it.
+    pub fn hunt(&self, bug: &Bug) -> Result<Option<Found>> {
+        let simulator = match self.has_switch(bug) {
+            true => self.switched.clone(),
+            false => self.build_with(bug).with_context(|| bug.name.clone())?,
+        };
         for seed in 1..=self.seeds {
-            if let Some(checker) = failure(simulator, seed, bug)? {
-                return Ok(Some(Found { checker, seeds: seed }));
+            let mut with_bug = Command::new(&simulator);
+            with_bug.env(switches::VARIABLE, &bug.name);
+            let Some(checker) = failure(with_bug, seed, bug)? else { continue };
+            let mut without = Command::new(&self.switched);
+            without.env_remove(switches::VARIABLE);
+            if let Some(checker) = failure(without, seed, bug)? {
+                bail!("{}: {checker} also fails at seed {seed} without the bug", bug.name);
             }
+            return Ok(Some(Found { checker, seeds: seed }));
         }
         Ok(None)
     }
 
+    fn build_with(&self, bug: &Bug) -> Result<PathBuf> {
+        let switched = self.tree.read(&bug.file)?;
+        self.tree.write(&bug.file, &bug.put_into(&self.originals[&bug.file])?)?;
+        let built = self.build();
+        self.tree.write(&bug.file, &switched).and(built)
+    }
+
     fn build(&self) -> Result<PathBuf> {
-        let build = ["build", "--quiet", "--release", "--offline", "--package", "tributary-sim"];
+        let build = ["build", "--quiet", "--profile=quick", "--offline", "--package=tributary-sim"];
         let mut cargo = command::cargo(build);
         cargo.current_dir(&self.tree.root).env("CARGO_TARGET_DIR", &self.build);
         // A bug may leave code unused, and warnings about that do not matter.
         command::run(cargo.env("RUSTFLAGS", "-Awarnings"))?;
-        Ok(self.build.join("release").join("sim"))
+        Ok(self.build.join("quick").join("sim"))
     }
 }
 
 /// The checker that fails at a seed; `None` if none does.
-fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
+fn failure(mut simulator: Command, seed: u64, bug: &Bug) -> Result<Option<String>> {
     let kinds =
         [format!("--growth={}", bug.needs_growth), format!("--sealing={}", bug.needs_sealing)];
-    let mut child = Command::new(simulator)
+    let mut child = simulator
         .args(["--seed", &seed.to_string()])
         .args(bug.needs_links.then_some("--faults=links"))
         .args(if bug.needs_restore { vec!["--restores".to_owned()] } else { kinds.into() })
@@ -100,7 +120,7 @@ fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
-        .with_context(|| format!("starting {}", simulator.display()))?;
+        .context("starting the simulator")?;
     let output =
         child.stdout.take().map(|stdout| thread::spawn(|| std::io::read_to_string(stdout)));
     let Some(succeeded) = wait(&mut child)? else {
