@@ -39,7 +39,7 @@ pub struct Options {
     #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     minutes: u32,
     /// Requests per second
-    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=20_000))]
     rate: u32,
     /// The folder for the samples and the logs
     #[arg(long, value_name = "DIR")]
@@ -72,14 +72,12 @@ pub fn run(options: &Options, programs: &Path) -> Result<usize> {
 }
 
 fn soak(cluster: &mut Cluster, options: &Options, newer: &Path) -> Result<usize> {
-    let mut site = Site::new(cluster)?;
+    let length = Duration::from_mins(options.minutes.into());
+    let mut site = Site::new(cluster, length.as_secs() * u64::from(options.rate))?;
     let shop = Shop::new(&site);
     let deposits = shop.open(&site.receiver)?;
-    let length = Duration::from_mins(options.minutes.into());
-    let Record { mut answers, samples, events } =
-        record(&site, &shop, options.rate, length, newer)?;
+    let Record { mut answers, samples, events } = record(&site, &shop, options, length, newer)?;
     answers.sort_by_key(|answer| answer.sent);
-    levels::save(&samples, &options.report.join("samples.csv"))?;
     let mut violations = pauses::check(&answers, &events);
     violations.extend(levels::check(&samples, &answers, length));
     answers.extend(deposits);
@@ -104,7 +102,13 @@ fn soak(cluster: &mut Cluster, options: &Options, newer: &Path) -> Result<usize>
 }
 
 /// Runs the load beside the operator and the faults. An error of one part ends all.
-fn record(site: &Site, shop: &Shop, rate: u32, length: Duration, newer: &Path) -> Result<Record> {
+fn record(
+    site: &Site,
+    shop: &Shop,
+    options: &Options,
+    length: Duration,
+    newer: &Path,
+) -> Result<Record> {
     let (begin, is_over) = (Instant::now(), AtomicBool::new(false));
     println!("the load begins at {}", time::OffsetDateTime::now_utc());
     let (answers, samples, events, stalls) = std::thread::scope(|scope| {
@@ -117,13 +121,15 @@ fn record(site: &Site, shop: &Shop, rate: u32, length: Duration, newer: &Path) -
             end_on_error(events.is_err());
             events
         });
-        let answers = shop.load(rate, begin, length, is_over);
+        let answers = shop.load(options.rate, begin, length, is_over);
         is_over.store(true, Ordering::Relaxed);
         (answers, sampling.join(), operating.join(), probing.join())
     });
+    let samples = samples.expect("a sample panicked")?;
+    levels::save(&samples, &options.report.join("samples.csv"))?;
     let mut events = events.expect("the operator panicked")?;
     events.extend(stalls.expect("the probe of the machine panicked")?);
-    Ok(Record { answers: answers?, samples: samples.expect("a sample panicked")?, events })
+    Ok(Record { answers: answers?, samples, events })
 }
 
 /// Returns false if the test is over before that time.

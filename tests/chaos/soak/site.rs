@@ -16,7 +16,7 @@ use nix::sys::signal::Signal;
 use tributary_testnet::{Postgres, faketime_library, reserve_address, shifted_clock};
 
 use super::receiver::Receiver;
-use super::shop::{KEPT_SECONDS, agent};
+use super::shop::{CUSTOMERS, KEPT_SECONDS, agent};
 use crate::background::Background;
 use crate::cluster::Cluster;
 use crate::commands::wait_until;
@@ -57,7 +57,8 @@ impl Deref for Site<'_> {
 }
 
 impl<'a> Site<'a> {
-    pub fn new(cluster: &'a mut Cluster) -> Result<Self> {
+    /// Keys go to disk early, because the limit of keys is only twice the number of `requests`.
+    pub fn new(cluster: &'a mut Cluster, requests: u64) -> Result<Self> {
         let postgres = Postgres::create(&std::env::temp_dir(), &[])?;
         cluster.run("cluster up --chains 2 --no-shortcuts --warehouse")?;
         let mut file = OpenOptions::new();
@@ -66,9 +67,10 @@ impl<'a> Site<'a> {
         writeln!(file, "url = '{}'", postgres.url())?;
         cluster.run("backup new-key store.key")?;
         cluster.run("certificates issue auditor backup --out auditor")?;
+        let keys_max = 2 * (requests + u64::from(CUSTOMERS));
         cluster.run(&format!(
-            "rules set --key-period-max 24h --hold-period-max {KEPT_SECONDS}s \
-             --refund-period {KEPT_SECONDS}s"
+            "rules set --keys-max {keys_max} --key-period-max 24h \
+             --hold-period-max {KEPT_SECONDS}s --refund-period {KEPT_SECONDS}s"
         ))?;
         let api_key = cluster.run("api keys create shop --scopes pay,refund,read,admin")?;
         let gateways = [reserve_address()?, reserve_address()?];
