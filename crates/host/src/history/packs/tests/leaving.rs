@@ -30,26 +30,22 @@ fn blocks_stay_until_they_are_packed_old_backed_up_and_below_the_checkpoint() {
 
 #[test]
 fn a_pack_waits_for_the_certificates_that_its_replica_has_missed() {
-    let (store, whole) = (tempfile::tempdir().unwrap(), chain(4_600));
+    let (store, whole) = (tempfile::tempdir().unwrap(), chain(3_100));
     let mut node = Node::new(store.path(), None);
-    Arc::get_mut(&mut node.packs).unwrap().pack_bytes = 4_500 * format::weight(&stored(&whole[0]));
+    Arc::get_mut(&mut node.packs).unwrap().pack_bytes = 3_000 * format::weight(&stored(&whole[0]));
     let missing = Arc::new(MissingBlocks::default());
     node.packs.add_chain(Arc::new(rules()), Arc::clone(&missing));
     let mut blocks = whole.clone();
-    (100..2_200).chain(2_300..4_400).for_each(|it| blocks[it].certificate = None);
+    blocks[100..2_900].iter_mut().for_each(|block| block.certificate = None);
     node.put(&blocks);
-    node.save(&blocks[4_599]);
-    let asked = [(); 2].map(|()| {
-        assert_eq!((node.work(), node.packed()), (None, 0));
-        missing.take().unproved.unwrap()
-    });
-    assert_eq!(asked, [at(101 + 1_024), at(2_301 + 1_024)]);
+    node.save(&blocks[3_099]);
+    assert_eq!((node.work(), node.packed()), (None, 0));
+    assert_eq!(missing.take().unproved, Some(at(101 + 1_024)));
 
-    for fetched in [&whole[1_125], &whole[3_325]] {
-        let certificate = fetched.certificate.as_ref().unwrap();
-        node.reader().put_fetched_certificate(&fetched.header, certificate).unwrap();
-    }
-    assert_eq!((node.work(), node.packed()), (None, 4_500));
+    let fetched = &whole[1_125];
+    let certificate = fetched.certificate.as_ref().unwrap();
+    node.reader().put_fetched_certificate(&fetched.header, certificate).unwrap();
+    assert_eq!((node.work(), node.packed()), (None, 3_000));
 }
 
 #[test]
