@@ -5,6 +5,7 @@
 
 mod carriage;
 mod disk;
+pub mod recording;
 pub mod transactions;
 mod verbs;
 
@@ -27,6 +28,7 @@ use tributary_types::{
 };
 
 use self::disk::DiskReplica;
+use self::recording::{Recorder, state_of};
 
 pub const GBP: AssetId = AssetId::new(1);
 pub const EUR: AssetId = AssetId::new(2);
@@ -63,6 +65,7 @@ pub struct World {
     /// A test of a large state validates it only at chosen points.
     pub validates_blocks: bool,
     next_id: u64,
+    recorder: Option<Recorder>,
 }
 
 pub fn validator_key(chain: ChainId, index: u16) -> SigningKey {
@@ -135,6 +138,7 @@ impl World {
         let ledgers = genesis.chains.iter().map(ledger).collect();
         Self {
             ledgers,
+            recorder: Recorder::if_wanted(&genesis),
             genesis,
             last: BTreeMap::new(),
             bodies: BTreeMap::new(),
@@ -288,7 +292,11 @@ impl World {
         let bytes = body.to_bytes();
         let body: Body = decode_exact(&bytes).unwrap();
         let ledger = self.ledgers.get_mut(&chain).unwrap();
+        let recording = self.recorder.as_mut().map(|recorder| (recorder, state_of(ledger)));
         let executed = ledger.execute(&body, Body::root_of_bytes(&bytes));
+        if let Some((recorder, before)) = recording {
+            recorder.add(before, &bytes, ledger);
+        }
         if self.validates_blocks {
             ledger.validate().unwrap();
         }

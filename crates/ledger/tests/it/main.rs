@@ -25,5 +25,6 @@ mod restore;
 mod roots;
 mod settlement;
 mod shape;
+mod stored;
 mod terms;
 mod transfers;

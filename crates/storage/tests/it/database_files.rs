@@ -323,6 +323,8 @@ fn a_database_with_a_damaged_table_says_so_and_goes_on_saving() {
     assert!(is_corrupt(&open().check_block(chain(1), height(1)).unwrap_err()));
     let database = open();
     assert!(database.damage().unwrap().starts_with("headers of chain 1 at 1 is corrupt"));
+    let marker = fs::read_to_string(directory.path().join("damaged")).unwrap();
+    assert_eq!(database.damage(), Some(marker.as_str()), "the format of release 0.4");
     // With compactions, RocksDB stops writes at 36 new tables.
     for at in BLOCKS + 1..BLOCKS + 40 {
         database.blocks().put_blocks(&[block(1, 1, 300), block(1, at, 300)]).unwrap();

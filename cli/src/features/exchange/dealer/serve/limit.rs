@@ -155,6 +155,8 @@ mod tests {
             assert_eq!((checked.rates.len(), checked.refusals.len()), (quoted, refused), "{rate}");
             limit.store().await.unwrap();
         }
+        let stored = std::fs::read_to_string(&path).unwrap();
+        assert_eq!(stored, r#"{"GBP":{"gives":"21","takes":"10"}}"#, "the format of release 0.4");
         std::fs::write(&path, "{").unwrap();
         assert!(ChangeLimit::open(&options, path).is_err());
     }
