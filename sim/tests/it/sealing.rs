@@ -38,5 +38,5 @@ fn slots_with_pages_leave_and_return_and_their_moves_are_repeated() {
         "sealed: a key of older rules answers",
         "growth: order aborted",
     ];
-    reach(&wanted, 1..=30, |_| sealing(true));
+    reach(&wanted, [17, 22, 23].into_iter().chain(1..=30), |_| sealing(true));
 }
