@@ -111,7 +111,7 @@ async fn a_unix_socket_that_never_answers_delays_the_connection_briefly() {
     let (listener, _) = listen_with(&authority, UnixSockets::Off);
     let port = listener.local_addr().unwrap().port();
     let _silent = UnixListener::bind(socket_name("a", port)).unwrap();
-    let (link, begin) = (link(&authority, &listener), Instant::now());
+    let (begin, link) = (Instant::now(), link(&authority, &listener));
     while link.request("hello").await.is_err() {}
     assert!(begin.elapsed() >= limits::SHORTCUT_WAIT, "the UNIX socket was not tried");
     assert_eq!(taken(&listener), 0);
