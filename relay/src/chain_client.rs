@@ -200,13 +200,10 @@ impl ChainClient {
     ) -> Result<NodeReply, String> {
         let link = self.link_of(turn)?;
         // A replica that hangs, or whose machine has lost power, closes no connection.
-        let is_passed_over = async {
-            link.falls_silent().await;
-            self.hears_a_replica()
-        };
+        let is_passed_over = link.until_replaceable(|| self.hears_a_replica());
         let reply = tokio::select! {
             biased;
-            true = is_passed_over => return Err(format!("{} is silent", link.name())),
+            () = is_passed_over => return Err(format!("{} is silent", link.name())),
             reply = timeout_at(deadline, link.request(payload)) => reply,
         };
         match reply {

@@ -148,8 +148,15 @@ impl PeerLink {
         self.session.borrow().as_ref().is_some_and(|it| *it.is_silent.borrow())
     }
 
-    /// Returns once the peer is [silent](Self::is_silent).
-    pub async fn falls_silent(&self) {
+    /// Returns once this peer is [silent](Self::is_silent) while another one could take over.
+    pub async fn until_replaceable(&self, hears_another: impl Fn() -> bool) {
+        self.falls_silent().await;
+        while !(self.is_silent() && hears_another()) {
+            sleep(SILENCE_LOOK_INTERVAL).await;
+        }
+    }
+
+    async fn falls_silent(&self) {
         let mut sessions = self.session.clone();
         loop {
             let silence = sessions.borrow_and_update().as_ref().map(|it| it.is_silent.subscribe());

@@ -72,10 +72,12 @@ impl RouterLinks {
                     return Err(if may_have_arrived { MessageError::Unanswered } else { error });
                 }
                 let request = request(millis(left - RETURN_TIME_MAX.min(left / 10)));
+                let link = &self.links[place];
+                let hears_another = || self.links.iter().any(PeerLink::is_heard);
                 let reply = tokio::select! {
                     biased;
-                    reply = ask(&self.links[place], request, deadline) => reply,
-                    () = self.until_replaceable(&self.links[place]) => Err(Miss::Lost),
+                    reply = ask(link, request, deadline) => reply,
+                    () = link.until_replaceable(hears_another) => Err(Miss::Lost),
                 };
                 match reply {
                     Ok(MessageReply::Replied(signature, reply)) => {
@@ -96,16 +98,6 @@ impl RouterLinks {
                 return Err(error);
             }
             backoff.wait(0, deadline).await;
-        }
-    }
-
-    /// Returns once this router is silent and another is heard.
-    async fn until_replaceable(&self, link: &PeerLink) {
-        loop {
-            sleep(SILENCE_LOOK_INTERVAL).await;
-            if link.is_silent() && self.links.iter().any(PeerLink::is_heard) {
-                return;
-            }
         }
     }
 
