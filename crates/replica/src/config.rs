@@ -110,7 +110,8 @@ impl Default for Limits {
             // Over ten minutes of 10,000 payments a second with keys.
             waiting_log_bytes_max: 1 << 30,
             checkpoint_after_bytes: 64 << 20,
-            checkpoint_after_blocks: 65_536,
+            // However small a block is, it takes some kilobytes of memory, and time at a restart.
+            checkpoint_after_blocks: 8_192,
             log_tail_bytes: 16 << 20,
             log_lag_bytes: 64 << 20,
             log_snapshot_bytes: 1 << 30,
