@@ -14,6 +14,8 @@ use crate::engine::Tail;
 /// Number of chains with different offsets. Chains whose numbers are equal modulo this have the
 /// same offset.
 const CHAINS_IN_TURN: usize = 4;
+/// Offsets in blocks are multiples of this. Fewer small blocks pass before a checkpoint is saved.
+const OFFSET_BLOCKS: u64 = 128;
 
 /// A checkpoint is near if it is due after at most this many further bytes of bodies, …
 const NEAR_BYTES: usize = 1 << 20;
@@ -25,6 +27,8 @@ const NEAR_BLOCKS: u64 = 16;
 pub(crate) struct Checkpoints {
     limits: Limits,
     blocks: u64,
+    /// The first checkpoint comes so many blocks earlier.
+    block_offset: u64,
     bytes: usize,
     /// Index of the checkpoint that is being saved.
     saving: Option<u64>,
@@ -46,9 +50,12 @@ pub(crate) struct Checkpoints {
 impl Checkpoints {
     /// For one of so many `validators`, which save their checkpoints at different times.
     pub(crate) fn in_turn(config: &ReplicaConfig, validators: usize, saved: Option<u64>) -> Self {
-        let interval = config.limits.checkpoint_after_bytes;
-        let offset = first_offset(interval, config.chain, config.validator, validators);
-        Self::new(config.limits, offset, saved)
+        let offset = |interval| first_offset(interval, config.chain, config.validator, validators);
+        let steps = usize::try_from(config.limits.checkpoint_after_blocks / OFFSET_BLOCKS);
+        Self {
+            block_offset: steps.map_or(0, offset) as u64 * OFFSET_BLOCKS,
+            ..Self::new(config.limits, offset(config.limits.checkpoint_after_bytes), saved)
+        }
     }
 
     /// The first checkpoint comes as early as if `bytes` had been executed already. `restored` is
@@ -57,6 +64,7 @@ impl Checkpoints {
         Self {
             limits,
             blocks: 0,
+            block_offset: 0,
             bytes,
             saving: None,
             has_base: restored.is_some(),
@@ -77,7 +85,7 @@ impl Checkpoints {
     /// Whether to save a checkpoint now.
     pub fn is_due(&self) -> bool {
         let grown = self.bytes >= self.limits.checkpoint_after_bytes
-            || self.blocks >= self.limits.checkpoint_after_blocks
+            || self.blocks_left() == 0
             || ((self.space_wanted || self.every_block_wanted) && self.blocks > 0);
         self.saving.is_none() && (grown || self.is_damaged)
     }
@@ -85,15 +93,20 @@ impl Checkpoints {
     /// Whether a checkpoint may be due after the next few blocks.
     pub fn is_near(&self) -> bool {
         self.bytes.saturating_add(NEAR_BYTES) >= self.limits.checkpoint_after_bytes
-            || self.blocks.saturating_add(NEAR_BLOCKS) >= self.limits.checkpoint_after_blocks
+            || self.blocks_left() <= NEAR_BLOCKS
             || self.space_wanted
             || self.every_block_wanted
+    }
+
+    fn blocks_left(&self) -> u64 {
+        (self.limits.checkpoint_after_blocks - self.block_offset).saturating_sub(self.blocks)
     }
 
     /// Records that a checkpoint at `index` is being saved. Returns whether it must contain the
     /// whole state.
     pub fn begin(&mut self, index: u64) -> bool {
         self.blocks = 0;
+        self.block_offset = 0;
         self.bytes = 0;
         self.is_damaged = false;
         self.saving = Some(index);
@@ -149,7 +162,7 @@ impl Checkpoints {
     }
 }
 
-/// How many bytes before the end of the first `interval` this replica saves its first checkpoint.
+/// How long before the end of the first `interval` this replica saves its first checkpoint.
 fn first_offset(interval: usize, chain: ChainId, validator: u16, validators: usize) -> usize {
     let turns = CHAINS_IN_TURN * validators.max(1);
     let turn = usize::from(chain.get()) % CHAINS_IN_TURN * validators
@@ -175,6 +188,25 @@ mod tests {
             Checkpoints::new(limits(), limits().checkpoint_after_bytes - 150, None);
         assert!(!executed(&mut checkpoints, 1));
         assert!(executed(&mut checkpoints, 1));
+    }
+
+    #[test]
+    fn with_small_blocks_replicas_take_turns_too() {
+        let heights = [0, 1, 2].map(|validator| {
+            let key = tributary_types::SigningKey::from_seed([1; 32]);
+            let config = ReplicaConfig::new(ChainId::new(1), validator, key);
+            let mut checkpoints = Checkpoints::in_turn(&config, 3, None);
+            let mut heights = Vec::new();
+            for height in 1..=16_384 {
+                if executed(&mut checkpoints, 1) {
+                    checkpoints.begin(height);
+                    checkpoints.saved(height);
+                    heights.push(height);
+                }
+            }
+            heights
+        });
+        assert_eq!(heights, [[6_272, 14_464], [5_632, 13_824], [4_992, 13_184]]);
     }
 
     fn limits() -> Limits {
