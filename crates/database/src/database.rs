@@ -151,27 +151,6 @@ impl Database {
         self.0.location.sqlite_file().metadata().ok().map(|it| it.ino())
     }
 
-    /// Empties SQLite's log, which still has the texts that were erased.
-    pub async fn scrub(&self) -> Result<()> {
-        let deadline = Instant::now() + WAIT_MAX;
-        while !self.is_postgres() && self.log_is_busy().await? {
-            if Instant::now() > deadline {
-                let reason = "a long read, such as a backup, keeps erased texts in its log";
-                return Err(Error::Failed(reason.to_owned()));
-            }
-            sleep(LOCK_PAUSE).await;
-        }
-        Ok(())
-    }
-
-    /// The wait for readers is short, because all writers wait meanwhile.
-    async fn log_is_busy(&self) -> Result<bool> {
-        let empty = sql!(
-            "PRAGMA busy_timeout = 200; PRAGMA wal_checkpoint(TRUNCATE); PRAGMA busy_timeout = 8000"
-        );
-        self.run_alone(&self.0.writers, empty).await?.rows.get(1).map_or(Ok(true), |it| it.get(0))
-    }
-
     pub(crate) async fn ready(&self) -> Result<()> {
         match &*self.0.state.borrow() {
             State { replaced: Some(error), .. } => return Err(error.clone()),

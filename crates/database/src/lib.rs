@@ -24,6 +24,7 @@ mod location;
 mod migrations;
 mod pool;
 mod sql;
+mod write_ahead_log;
 
 pub use copy::Copied;
 pub use database::{Database, Owner};

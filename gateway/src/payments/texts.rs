@@ -61,7 +61,16 @@ pub async fn run(api: Arc<Api>) {
         () = api.texts.writer.run(&api.database) => {}
         () = api.texts.references.run() => {}
         () = sweep => {}
+        () = checkpoint(&api.database) => {}
         () = prune(&api.database, api.texts.retention_days) => {}
+    }
+}
+
+async fn checkpoint(database: &Database) {
+    loop {
+        let error = Box::pin(database.checkpoint_in_background()).await;
+        tracing::warn!(%error, "payments with metadata wait for SQLite's checkpoints for now");
+        tokio::time::sleep(SWEEP_INTERVAL).await;
     }
 }
 
