@@ -147,7 +147,7 @@ fn page(status: StatusCode, next: &str, name: Option<&str>, error: Option<String
         section {
             form.stack method="post" action="/app/sign-in" {
                 input type="hidden" name="next" value=(next);
-                label for="key" { "Or use an API key" }
+                label for="key" { "API key" }
                 input #key type="password" name="key" required autocomplete="off" autofocus[of_key.is_some()]
                     aria-describedby="about-key" aria-invalid=[of_key.as_ref().map(|_| "true")];
                 @if let Some(error) = &of_key { p.bad role="alert" { (error) } }

@@ -41,8 +41,11 @@ pub async fn all(visit: Visit) -> Outcome {
     let newest = payments(&visit, found.entries).await?;
     let content = html! {
         h1 { "Explorer" }
-        section { h2 { "Chains" } (table) }
-        p { a href="/app/records" { "Records of documents" } }
+        section {
+            h2 { "Chains" }
+            (table)
+            p { a href="/app/records" { "Records of documents" } }
+        }
         (evidence)
         section {
             h2 { "Newest payments" }

@@ -110,7 +110,7 @@ fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {
         "~>Height",
         "~>Lag",
         "~>Per second",
-        "~Load",
+        "~Share",
         ">Ready",
         if sample.view.has_bft() { "~>Engine" } else { "!Engine" },
     ];
