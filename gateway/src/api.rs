@@ -23,6 +23,7 @@ use crate::features::compliance::policies::watch::PolicyWatch;
 use crate::features::compliance::screening::state::Screening;
 use crate::limits::{HTTP2_REQUESTS_MAX, WAIT_DEFAULT};
 use crate::payments::join::Joiner;
+use crate::payments::recent_holds::RecentHolds;
 use crate::payments::texts::TextStore;
 use crate::server::capacity::Capacity;
 use crate::settings::{GatewaySettings, IndexSettings, Iso20022Settings, PayeeCheckSettings};
@@ -38,6 +39,7 @@ pub struct Api {
     /// Hashes of the ids and idempotency keys of single requests in flight.
     pub(crate) running: Mutex<HashSet<blake3::Hash>>,
     pub(crate) joiner: Joiner,
+    pub(crate) recent_holds: RecentHolds,
     pub(crate) capacity: Capacity,
     pub(crate) http2_requests: Arc<Semaphore>,
     pub(crate) newest: Newest,
@@ -101,6 +103,7 @@ impl Api {
             names,
             running,
             joiner,
+            recent_holds: RecentHolds::default(),
             capacity: Capacity::of_gateway(),
             http2_requests: Arc::new(Semaphore::new(HTTP2_REQUESTS_MAX)),
             newest,

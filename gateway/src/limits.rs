@@ -80,6 +80,8 @@ pub const JOIN_ABOVE: usize = 4;
 /// Each payment in flight lengthens the longest wait by this much, up to [`JOIN_TIME_MAX`].
 pub const JOIN_TIME_EACH: Duration = Duration::from_micros(50);
 pub const JOIN_TIME_MAX: Duration = Duration::from_millis(20);
+/// Holds that are remembered for their capture, in about 200 bytes each. Older ones are read from their chain.
+pub const RECENT_HOLDS_MAX: usize = 65_536;
 
 pub const PAGE_ENTRIES_DEFAULT: usize = 100;
 pub const PAGE_ENTRIES_MAX: usize = 1_000;

@@ -6,5 +6,6 @@ pub mod index;
 pub(crate) mod join;
 pub mod money;
 pub(crate) mod payment;
+pub(crate) mod recent_holds;
 pub(crate) mod submit;
 pub(crate) mod texts;

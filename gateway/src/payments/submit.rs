@@ -164,10 +164,7 @@ impl Submission {
         }
         let (client, deadline) = (caller.client(), caller.deadline());
         let cancels = caller.wants_final && self.may_cancel();
-        // An older router or chain would refuse the whole group for one term that it does not know.
-        let terms = self.request.terms();
-        let may_join =
-            matches!(terms.purpose, Purpose::Plain) && !terms.need_version_8() && !cancels;
+        let may_join = self.may_join() && !cancels;
         let arrival = if commit.is_some() { Arrival::InBurst } else { Arrival::Alone };
         let joined = may_join.then(|| api.joiner.submit(&client, self.request.clone(), arrival));
         api.joiner.leave_burst(commit);
@@ -241,6 +238,14 @@ impl Submission {
             && self.texts.is_none()
             && self.untyped.is_none()
             && !self.has_fee_max()
+    }
+
+    /// An older router or chain would refuse the whole group for one term that it does not know.
+    /// Holds are as old as idempotency keys. A refund goes alone, because it may wait for a float.
+    fn may_join(&self) -> bool {
+        use Purpose::{Capture, Hold, Plain, Void};
+        matches!(self.purpose(), Plain | Hold { .. } | Capture(_) | Void(_))
+            && !self.request.terms().need_version_8()
     }
 
     /// A cancellation uses up the id and the key, so the caller must be able to choose new ones.

@@ -133,7 +133,9 @@ pub async fn create_hold(
     key: KeyHeader,
     body: JsonBody,
 ) -> Result<Response, Problem> {
-    let held = body.object::<NewHold>()?.prepare(&caller, key).await?.send(&caller).await?;
+    let hold = body.object::<NewHold>()?.prepare(&caller, key).await?;
+    let sent = *hold.payment();
+    let held = hold.send(&caller).await?;
     let held = if held.replayed == Some(true) {
         // The ledger alone answers, so that no payment waits for the database.
         let index = caller.api.index().switched_on(false);
@@ -142,6 +144,7 @@ pub async fn create_hold(
             .await
             .map_err(|error| unanswered(Code::NoAnswer, &error))?
     } else {
+        caller.api.recent_holds.insert(sent);
         let (state, nothing) = (Some(HoldState::Open.as_str()), Some(Amount::ZERO));
         Payment { state, captured: nothing, released: nothing, ..held }
     };
@@ -361,6 +364,10 @@ async fn held_payment(
     id: PaymentId,
     customer: Option<AccountId>,
 ) -> Result<tributary_client::Payment, Problem> {
+    // Without a customer, only the chains can tell that no other one has used the id.
+    if let Some(hold) = customer.and_then(|payer| caller.api.recent_holds.take(id, payer)) {
+        return Ok(hold);
+    }
     match caller.client().held_payment(id, customer).await {
         Ok(hold) => Ok(hold),
         Err(error) => Err(lookup_problem(caller, Code::UnknownPayment, error, customer).await),

@@ -45,7 +45,10 @@ pub struct Groups<K, T> {
 struct Group<K, T> {
     key: K,
     members: Vec<T>,
+    /// Of its first member.
     arrival: Arrival,
+    /// The end of a burst releases it, also if it waits for a round.
+    has_burst: bool,
     /// `None` once it is in a round.
     release: Option<oneshot::Sender<()>>,
 }
@@ -70,14 +73,15 @@ impl<K: PartialEq, T> Groups<K, T> {
         self.in_flight += 1;
         let is_expected = self.expected_until > Some(now);
         self.expected = if is_expected { self.expected.saturating_sub(1) } else { 0 };
-        let mut ticket = None;
+        let (mut ticket, has_burst) = (None, arrival == Arrival::InBurst);
         if let Some(group) = self.open.iter_mut().find(|it| it.key == key) {
             group.members.push(member);
+            group.has_burst |= has_burst;
         } else {
             let (release, released) = oneshot::channel();
-            self.open.push(Group { key, members: vec![member], arrival, release: Some(release) });
-            let wait_max =
-                if arrival == Arrival::InBurst { BURST_TIME_MAX } else { self.wait_max() };
+            let (members, release) = (vec![member], Some(release));
+            self.open.push(Group { key, members, arrival, has_burst, release });
+            let wait_max = if has_burst { BURST_TIME_MAX } else { self.wait_max() };
             ticket = Some(Ticket { released, wait_max });
         }
         self.release_if_due();
@@ -122,7 +126,10 @@ impl<K: PartialEq, T> Groups<K, T> {
     }
 
     pub fn release(&mut self, arrival: Arrival) {
-        let groups = self.open.iter_mut().filter(|it| it.arrival == arrival);
+        let groups = self.open.iter_mut().filter(|it| match arrival {
+            Arrival::Alone => it.arrival == arrival,
+            Arrival::InBurst => it.has_burst,
+        });
         for release in groups.filter_map(|it| it.release.take()) {
             self.in_round += 1;
             // Its wait may just have timed out.
@@ -196,6 +203,17 @@ mod tests {
         groups.leave_round();
         groups.abandoned(2);
         assert_eq!((groups.callers(), groups.in_round, groups.latency), (0, 0, None));
+    }
+
+    #[test]
+    fn a_burst_takes_along_those_that_wait_for_a_round() {
+        let (mut groups, now) = (Groups::default(), Instant::now());
+        (0..=JOIN_ABOVE).for_each(|_| drop(groups.add(0, (), Arrival::Alone, now)));
+        let mut ticket = groups.add(1, (), Arrival::Alone, now).unwrap();
+        assert!(groups.add(1, (), Arrival::InBurst, now).is_none());
+        assert!(ticket.released.try_recv().is_err());
+        groups.release(Arrival::InBurst);
+        assert_eq!((ticket.released.try_recv(), groups.take(&1).len()), (Ok(()), 2));
     }
 
     #[test]
