@@ -88,3 +88,18 @@ fn reexported_items_keep_their_released_paths() {
     assert_eq!((limits::CELL_BYTES_MAX, limits::ROW_BYTES_MAX), (64 << 10, 1 << 20));
     assert_eq!((limits::COLUMNS_MAX, limits::LINES_ABOVE_HEADER_MAX), (1_024, 100));
 }
+
+#[test]
+fn findings_keep_their_released_paths_and_forms() {
+    use tributary_reports::status::findings::{Finding, Level};
+    use tributary_reports::status::values::plain;
+
+    let finding = Finding::warning("disk", "low\n".to_owned()).with_command("df");
+    let Finding { level, text, subject, command, .. } = finding.clone();
+    assert_eq!((level, &*text, &*subject), (Level::Warning, "low\n", "disk"));
+    assert_eq!(command.as_deref(), Some("df"));
+    assert!(Finding::error("disk", text).level < level);
+    assert_eq!((finding.to_string(), plain("a\tb")), ("warning: low ".into(), "a b".into()));
+    let json = r#"{"level":"warning","text":"low\n","subject":"disk","command":"df"}"#;
+    assert_eq!(serde_json::to_string(&finding).unwrap(), json);
+}

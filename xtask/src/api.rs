@@ -28,7 +28,10 @@ const ALLOWED: [&str; 3] =
 
 /// Released items that are now re-exported from another crate, which the tool reports as missing.
 /// `cli/tests/program.rs` compiles them under their released paths instead.
-const REEXPORTED: [&str; 6] = [
+const REEXPORTED: [&str; 9] = [
+    "enum tributary_reports::status::findings::Level,",
+    "struct tributary_reports::status::findings::Finding,",
+    "function tributary_reports::status::values::plain,",
     "function tributary_gateway::clearing::headroom_of,",
     "function tributary_import::source::parse_encoding,",
     "CELL_BYTES_MAX in file crates/import/src/limits.rs",
