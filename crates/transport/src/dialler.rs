@@ -31,6 +31,7 @@ use crate::stats::count;
 use crate::stream::{CloseCode, STREAM_OF_MESSAGES, write_frames};
 use crate::trust::{Peer, exchange};
 use crate::unix_sockets::{self, SocketPair};
+use crate::when_woken;
 
 /// quinn sends the stream with the higher number first. Other streams have 0.
 const URGENT_PRIORITY: i32 = 1;
@@ -94,10 +95,10 @@ impl Dialler {
                 Ok((connection, peer)) => {
                     let begin = Instant::now();
                     let moved = self.close_if_moved(connection.clone(), addresses.clone());
+                    let watched = async { tokio::join!(self.report_return(&peer, begin), moved).0 };
                     let served = tokio::select! {
                         served = self.serve(connection, &peer, probe.as_ref(), &sessions) => served,
-                        never = self.report_return(&peer, begin) => match never {},
-                        never = moved => match never {},
+                        never = when_woken(watched) => match never {},
                     };
                     if served.is_none() {
                         return;
@@ -252,15 +253,20 @@ impl Dialler {
             RoleKind::Node => self.described_peer(),
             _ => format!("the router at {}", self.address),
         };
+        let ended = async {
+            tokio::select! {
+                _ = connection.closed() => End::Broken,
+                () = self.peer_ends(silence_probe, &connection) => End::PortClosed,
+                () = sessions.closed() => End::Unused,
+                never = session.watch_silence(&described), if self.watches_silence() => match never {},
+            }
+        };
         let end = tokio::select! {
             Some(()) = urgent_written => End::Broken,
             () = write_frames(request_queue, streams.requests, stats) => End::Broken,
             () = &mut messages_written => End::Broken,
             () = session.read_replies(streams.replies, stats) => End::Broken,
-            _ = connection.closed() => End::Broken,
-            () = self.peer_ends(silence_probe, &connection) => End::PortClosed,
-            () = sessions.closed() => End::Unused,
-            never = session.watch_silence(&described), if self.watches_silence() => match never {},
+            end = when_woken(ended) => end,
         };
         let reason = connection.close_reason();
         let is_closed = || streams.are_unix_sockets && probe.is_some_and(Probe::is_refused);

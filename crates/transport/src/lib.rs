@@ -69,6 +69,7 @@ pub mod trust;
 mod unix_sockets;
 mod validity;
 mod verifier;
+mod when_woken;
 pub mod witnesses;
 
 /// What the fuzz targets use. It may change at any time.
@@ -98,3 +99,4 @@ pub use validity::NotValidNow;
 /// The old name of [`NotValidNow`].
 #[deprecated(note = "renamed: use `NotValidNow`")]
 pub use validity::NotValidNow as Outside;
+pub use when_woken::when_woken;

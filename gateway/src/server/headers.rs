@@ -4,6 +4,8 @@ use std::time::{Duration, SystemTime};
 
 use axum::http::{HeaderMap, HeaderName, header};
 
+static PREFER: HeaderName = HeaderName::from_static("prefer");
+
 /// The preference `wait` of RFC 7240. Only the first counts, and a wrong one is ignored.
 #[must_use]
 pub fn preferred_wait(request: &HeaderMap) -> Option<Duration> {
@@ -21,7 +23,7 @@ pub fn prefers_final(request: &HeaderMap) -> bool {
 
 /// The value of the first preference with this name.
 fn preference<'a>(request: &'a HeaderMap, name: &[u8]) -> Option<&'a [u8]> {
-    let lines = request.get_all("prefer").into_iter();
+    let lines = request.get_all(&PREFER).into_iter();
     let mut preferences = lines.flat_map(|line| split_outside_quotes(line.as_bytes(), b','));
     preferences.find_map(|preference| {
         let without_parameters = split_outside_quotes(preference, b';').next()?;

@@ -13,6 +13,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::sync::watch;
+use tributary_transport::when_woken;
 
 use super::connection::Socket;
 use super::unread::Unread;
@@ -47,7 +48,7 @@ pub async fn serve(
     );
     tokio::select! {
         end = &mut served => return end,
-        _ = stopping.changed() => served.as_mut().graceful_shutdown(),
+        _ = when_woken(stopping.changed()) => served.as_mut().graceful_shutdown(),
     }
     served.await
 }

@@ -23,6 +23,7 @@ use h2::{Reason, RecvStream};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
+use tributary_transport::when_woken;
 
 use self::writes::JoinedWrites;
 use super::connection::Socket;
@@ -101,7 +102,7 @@ impl Requests {
         idle_max: Duration,
         stopping: &mut watch::Receiver<()>,
     ) -> Result<Option<Reason>, h2::Error> {
-        let (mut stop, mut is_stopping) = (pin!(stopping.changed()), false);
+        let (mut stop, mut is_stopping) = (pin!(when_woken(stopping.changed())), false);
         while self.resets.count <= HTTP2_RESETS_MAX {
             let idle_max = if is_stopping { HTTP2_CLOSE_TIME_MAX } else { idle_max };
             // Replies come before the connection, so that one write carries many.

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use axum::body::{Bytes, HttpBody};
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, HeaderName, header};
 use serde::de::{DeserializeOwned, IgnoredAny, Visitor};
 use serde::{Deserialize, Deserializer};
 
@@ -204,8 +204,9 @@ impl<S: Sync> FromRequestParts<S> for KeyHeader {
 
 impl KeyHeader {
     pub fn of(headers: &HeaderMap) -> Result<Self, Problem> {
+        static NAME: HeaderName = HeaderName::from_static("idempotency-key");
         let wrong = |rule: &str| Code::InvalidRequest.because(rule).at("Idempotency-Key");
-        let mut values = headers.get_all("idempotency-key").into_iter();
+        let mut values = headers.get_all(&NAME).into_iter();
         let Some(value) = values.next() else { return Ok(Self(None)) };
         if values.next().is_some() {
             return Err(wrong("the header is given twice"));
