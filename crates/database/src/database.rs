@@ -27,7 +27,8 @@ const POSTGRES_WRITERS_MAX: usize = 8;
 /// While the database is down, calls wait only for this first part of a probe.
 const PROBE_WAIT: Duration = Duration::from_millis(300);
 const PROBE_TIME_MAX: Duration = Duration::from_secs(60);
-const LOCK_PAUSE: Duration = Duration::from_millis(10);
+/// Between attempts to take a lock that another connection has.
+pub(crate) const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// Clones share their connections.
 #[derive(Clone)]

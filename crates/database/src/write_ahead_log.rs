@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::database::Database;
+use crate::database::{Database, LOCK_PAUSE};
 use crate::error::{Error, Result};
 use crate::pool::WAIT_MAX;
 use crate::sql::sql;
@@ -19,7 +19,6 @@ const NEARLY_FULL_PAGES: Range<i64> = 12_000..16_000;
 /// How often the log's size is read while it changes, and otherwise.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-const SCRUB_PAUSE: Duration = Duration::from_millis(10);
 
 impl Database {
     /// Runs until a statement fails. PostgreSQL needs no such help.
@@ -65,7 +64,7 @@ impl Database {
                 let reason = "a long read, such as a backup, keeps erased texts in its log";
                 return Err(Error::Failed(reason.to_owned()));
             }
-            sleep(SCRUB_PAUSE).await;
+            sleep(LOCK_PAUSE).await;
         }
         Ok(())
     }

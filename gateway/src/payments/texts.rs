@@ -23,6 +23,7 @@ use crate::api::Api;
 use crate::problem::Problem;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const CHECKPOINT_RETRY_DELAY: Duration = Duration::from_secs(60);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(3_600);
 
 pub struct TextStore {
@@ -70,7 +71,7 @@ async fn checkpoint(database: &Database) {
     loop {
         let error = Box::pin(database.checkpoint_in_background()).await;
         tracing::warn!(%error, "payments with metadata wait for SQLite's checkpoints for now");
-        tokio::time::sleep(SWEEP_INTERVAL).await;
+        tokio::time::sleep(CHECKPOINT_RETRY_DELAY).await;
     }
 }
 
