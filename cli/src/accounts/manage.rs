@@ -77,7 +77,7 @@ pub enum StatusCommand {
         /// Its name or id.
         name: Name,
     },
-    /// Close it. A customer's account must be empty; a merchant can still withdraw.
+    /// Close it. A customer's account must be empty; a merchant can still refund and withdraw.
     ///
     /// You cannot undo it. Only a returned withdrawal reopens a customer's account, as frozen.
     /// A closed lender is still repaid, but its debtors can borrow no more. The view `debts` of

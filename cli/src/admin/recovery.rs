@@ -18,7 +18,7 @@ use crate::output::Format;
 
 #[derive(Debug, Subcommand)]
 pub enum RecoveryCommand {
-    /// Stop this machine, restore it from a backup, and start it. Later payments are lost.
+    /// Stop this machine, restore it from a backup, and start it. Later payments may be lost.
     ///
     /// Run it as root on every machine, and repeat it after any failure. Old node data are kept.
     /// Without arguments, it only prints the steps.

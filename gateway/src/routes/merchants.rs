@@ -335,7 +335,7 @@ pub async fn unfreeze_merchant(
 
 /// Close a merchant
 ///
-/// It takes no more payments, for good, and can still withdraw. Scope `accounts`.
+/// It takes no more payments, for good, and can still refund and withdraw. Scope `accounts`.
 #[utoipa::path(post, path = "/v1/merchants/{merchant}/close", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), responses(
     (status = 200, body = StatusOfAccount, description = "It is closed."),
 ))]

@@ -291,7 +291,8 @@ pub async fn check_currency(
     match caller.currency(asset).await? {
         currency if currency == given => Ok(()),
         other => {
-            Err(Code::InvalidRequest.because(format!("it was made in {other}")).at("currency"))
+            let reason = format!("the payment or hold was made in {other}");
+            Err(Code::InvalidRequest.because(reason).at("currency"))
         }
     }
 }

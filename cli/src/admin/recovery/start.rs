@@ -267,7 +267,8 @@ impl Recovery<'_> {
         let Record { restore, missing, roots, hosts, .. } = &self.record;
         let (id, since) = (self.record.id(), self.record.since());
         tell(&format!(
-            "Backup {id} ends at {since}. Later payments of every institution are lost."
+            "Backup {id} is complete up to {since}. Later payments of every institution may be \
+             lost: look each one up before you resend it."
         ));
         let mut has_later =
             view.chains.iter().any(|it| it.height > Some(restore.cut(it.chain).height.get()));

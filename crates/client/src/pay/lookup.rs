@@ -23,7 +23,7 @@ const OTHER_PAYER_WAIT: Duration = Duration::from_secs(2);
 #[non_exhaustive]
 pub enum LookupError {
     /// The id is unknown, of another customer, or of another kind of payment.
-    #[error("{0} is not a customer's payment to a merchant, or a hold for one")]
+    #[error("no payment or hold from a customer to a merchant has the id {0}")]
     Unknown(PaymentId),
     /// It has this outcome instead of `committed`.
     #[error("{0} was not paid ({1}), so there is nothing to refund")]
