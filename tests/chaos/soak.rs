@@ -39,7 +39,7 @@ pub struct Options {
     #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     minutes: u32,
     /// Requests per second
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=20_000))]
     rate: u32,
     /// The folder for the samples and the logs
     #[arg(long, value_name = "DIR")]

@@ -17,7 +17,7 @@ pub struct Options {
     #[arg(long, default_value_t = 90)]
     minutes: u32,
     /// Requests per second
-    #[arg(long, default_value_t = 50)]
+    #[arg(long, default_value_t = 100)]
     rate: u32,
     /// The `tributary` with which the cluster begins [default: release 0.3, from ../shared]
     #[arg(long, value_name = "PROGRAM")]
