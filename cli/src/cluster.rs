@@ -204,8 +204,7 @@ async fn restart(root: &Path, name: &str) -> anyhow::Result<()> {
     let pid = || processes::running(&layout.pid_file(name), &layout.config(name));
     let (old, began) = (pid(), Instant::now());
     if let Some(old) = old {
-        processes::send(old, Signal::SIGTERM);
-        processes::send(old, Signal::SIGCONT);
+        processes::terminate(old);
     }
     while began.elapsed() < READY_WAIT {
         let is_late = began.elapsed() > Duration::from_millis(supervisor::STOP_WAIT_MS);
@@ -235,7 +234,7 @@ pub async fn down(root: &Path) -> anyhow::Result<()> {
         }
         for pid in pids {
             if !signalled.contains(&pid) {
-                processes::send(pid, Signal::SIGTERM);
+                processes::terminate(pid);
                 signalled.push(pid);
             }
         }

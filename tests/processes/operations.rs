@@ -80,12 +80,22 @@ fn each_fault_shows_in_status_logs_and_alerts() {
     refusals::check_keys_run_out(&cluster, prometheus.as_ref());
     refusals::check_validators_leave(&cluster, prometheus.as_ref());
     refusals::check_last_key_is_revoked(&cluster, prometheus.as_ref());
-    cluster.stop();
+    check_frozen_processes_stop(&cluster);
     if let Some(prometheus) = &prometheus {
         prometheus.wait_for(r#"count(ALERTS{alertname="TributaryNoNodeReports",chain!=""}) == 2"#);
         let is_remembered = r#"ALERTS{alertname="TributaryInstitutionCannotPay",institution="1"}"#;
         prometheus.wait_for(&format!("{is_remembered} and on () absent(tributary_ready)"));
     }
+}
+
+fn check_frozen_processes_stop(cluster: &Cluster) {
+    for name in ["supervisor", "router-1"] {
+        cluster.signal(name, nix::sys::signal::Signal::SIGSTOP);
+    }
+    cluster.stop();
+    let log = fs::read_to_string(cluster.path().join("logs/supervisor.log")).expect("a log");
+    let is_killed = |line: &str| line.contains("did not stop in time") && line.contains("router-1");
+    assert!(!log.lines().any(is_killed), "{log}");
 }
 
 /// A process that hangs is restarted. One that cannot start has its error quoted.

@@ -6,7 +6,6 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use nix::sys::signal::Signal;
 use tributary_client::{ChainId, PublicKey, Validators};
 use tributary_service::args::fatal_error_in;
 use tributary_service::data_dir::{self, DataDirError, Origin};
@@ -122,7 +121,7 @@ impl LocalCluster {
         })?;
         self.write(&topology)?;
         if let Some(pid) = super::processes::running(&layout.pid_file(name), &layout.config(name)) {
-            super::processes::send(pid, Signal::SIGTERM);
+            super::processes::terminate(pid);
         }
         Ok(())
     }

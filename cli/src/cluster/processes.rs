@@ -99,6 +99,12 @@ pub fn send(pid: u32, signal: Signal) {
     }
 }
 
+/// Asks a process to stop. A frozen one must run again to do so.
+pub fn terminate(pid: u32) {
+    send(pid, Signal::SIGTERM);
+    send(pid, Signal::SIGCONT);
+}
+
 pub fn is_supervised(layout: &Layout) -> bool {
     running(&layout.pid_file(SUPERVISOR), layout.root()).is_some()
 }

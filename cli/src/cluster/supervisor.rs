@@ -90,15 +90,15 @@ async fn stop_all(watched: &mut [Watched], layout: &Layout) {
     for edge in [true, false] {
         let mut group: Vec<_> =
             watched.iter_mut().filter(|one| is_edge(one.process.role) == edge).collect();
-        for process in &group {
-            process.signal(Signal::SIGTERM);
-        }
+        group.iter().filter_map(|process| process.pid()).for_each(processes::terminate);
         let deadline = Instant::now() + Duration::from_millis(STOP_WAIT_MS);
         while group.iter_mut().any(|process| process.is_running(layout)) {
             if Instant::now() > deadline {
                 for process in &group {
                     tracing::warn!(name = process.process.name, "did not stop in time, killed");
-                    process.signal(Signal::SIGKILL);
+                    if let Some(pid) = process.pid() {
+                        processes::send(pid, Signal::SIGKILL);
+                    }
                 }
             }
             poll.tick().await;
@@ -146,11 +146,11 @@ impl Watched {
         Self { process, state, delay }
     }
 
-    fn signal(&self, signal: Signal) {
+    fn pid(&self) -> Option<u32> {
         match &self.state {
-            State::Own { child, .. } => processes::send(child.id(), signal),
-            State::Adopted { pid } => processes::send(*pid, signal),
-            State::Down { .. } => {}
+            State::Own { child, .. } => Some(child.id()),
+            State::Adopted { pid } => Some(*pid),
+            State::Down { .. } => None,
         }
     }
 
