@@ -158,7 +158,8 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
             (report, "is valid, and its books balance")
         }
         BackupCommand::Checkpoint(place) => {
-            (backup::checkpoint(&open(place)?, &genesis()?)?, "has its checkpoints")
+            let report = backup::checkpoint(&open(place)?, &genesis()?)?;
+            (report, "has its checkpoints, each at the last block with a certified state root")
         }
         BackupCommand::Restore { place, id, from_genesis } => {
             let start = if *from_genesis { Start::Genesis } else { Start::Checkpoint };
