@@ -50,6 +50,9 @@ pub struct Document {
     /// For a payment that this request has cancelled: the temporary refusal, such as `no_headroom`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// `true` if this repeats an earlier refusal. A new attempt needs a new key or id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replayed: Option<bool>,
     /// Tells what becomes of a payment whose outcome is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
@@ -118,6 +121,7 @@ impl Problem {
             url,
             first_id,
             cause: None,
+            replayed: None,
             first_exchange: None,
             other_legs,
             restore,

@@ -106,6 +106,9 @@ pub struct Split {
     /// `true` if it may have fees, which could not be read. Read it again.
     #[serde(skip_serializing_if = "Option::is_none")]
     fees_missing: Option<bool>,
+    /// In the reply to a submission: an earlier one paid it, and this one paid nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replayed: Option<bool>,
     /// `false` if it has further legs, which are between other institutions.
     is_complete: bool,
 }
@@ -119,7 +122,7 @@ impl NewLeg {
 impl Split {
     /// There is at least one leg, and the ledger has limited their amounts.
     fn of(id: PaymentId, legs: Vec<Payment>, is_complete: bool, fees: PaidFees) -> Self {
-        let Payment { payer, currency, capture_of, .. } = legs[0];
+        let Payment { payer, currency, capture_of, replayed, .. } = legs[0];
         let amount = Amount::new(legs.iter().map(|it| it.amount.get()).sum());
         let refunded: Option<u128> = legs.iter().map(|it| Some(it.amount_refunded?.get())).sum();
         let amount_refunded = refunded.map(Amount::new);
@@ -134,6 +137,7 @@ impl Split {
             capture_of,
             fees,
             fees_missing,
+            replayed,
             is_complete,
         }
     }

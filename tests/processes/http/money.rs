@@ -24,7 +24,8 @@ fn a_repeated_request_gets_the_first_answer_and_other_content_gets_none() {
     assert_eq!(refused.field("detail"), "the payer has 97.50 GBP and needs 100.00 GBP");
     let issue = json!({"kind": "issue", "payee": "ann", "amount": "1000", "currency": "GBP"});
     api.pay("top-up", &issue).is(201, &json!({"kind": "issue"}));
-    let again = json!({"id": refused.field("id"), "outcome": "refused"});
+    assert_eq!(refused.json.get("replayed"), None);
+    let again = json!({"id": refused.field("id"), "outcome": "refused", "replayed": true});
     api.pay("order 2", &payment(10_000)).is(402, &again);
 
     let by_id = json!({"id": new_payment_id()});
@@ -79,7 +80,9 @@ fn holds_splits_and_refunds_keep_their_limits() {
 
     let legs = json!([{"payee": "shop", "amount": "900"}, {"payee": "platform", "amount": "100"}]);
     let split = json!({"payer": "ann", "currency": "GBP", "legs": legs});
-    let [first, again] = [(); 2].map(|()| api.post("/v1/splits", "s", &split).is(201, &json!({})));
+    let [first, again] = [false, true].map(|replayed| {
+        api.post("/v1/splits", "s", &split).is(201, &json!({"replayed": replayed}))
+    });
     let fee = first.json["legs"][1]["id"].as_str().unwrap();
     assert_eq!(again.json["legs"][1]["id"], fee);
     refund("r5", fee, "101").has_problem(402, "refund_exceeds_payment");

@@ -279,6 +279,7 @@ impl Submission {
         }
         let mut problem = Problem::new(code, reason);
         (problem.0.id, problem.0.first_id) = (id, first_id);
+        problem.0.replayed = (id.is_some() && outcome.receipt.replay).then_some(true);
         problem.0.cause = outcome.receipt.cancelled_for().map(|it| it.as_str().to_owned());
         self.with_field(problem, code)
     }
