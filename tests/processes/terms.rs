@@ -65,7 +65,7 @@ fn a_payment_is_refunded_in_parts_and_never_beyond_its_amount() {
     let late = cluster.id_of(&refund(""));
     cluster.says(&format!("payment {late}"), 0, &["refused refund_exceeds_payment"]);
     cluster.says(&format!("payment {paid}"), 0, &["10.00 GBP of it is refunded"]);
-    cluster.says(&format!("refund {first}"), 1, &["not a customer's payment"]);
+    cluster.says(&format!("refund {first}"), 1, &["no payment or hold from a customer"]);
     let proof = format!("{}/proof.json", cluster.dir());
     cluster.says(&format!("payment {first} --proof {proof}"), 0, &[&paid]);
     cluster.says(&format!("verify {proof}"), 0, &["refund_of", &paid]);
