@@ -249,24 +249,12 @@ impl Dialler {
             write_frames(urgent_queue, streams.urgent?, stats).await;
             Some(())
         };
-        let described = match self.expected.role {
-            RoleKind::Node => self.described_peer(),
-            _ => format!("the router at {}", self.address),
-        };
-        let ended = async {
-            tokio::select! {
-                _ = connection.closed() => End::Broken,
-                () = self.peer_ends(silence_probe, &connection) => End::PortClosed,
-                () = sessions.closed() => End::Unused,
-                never = session.watch_silence(&described), if self.watches_silence() => match never {},
-            }
-        };
         let end = tokio::select! {
             Some(()) = urgent_written => End::Broken,
             () = write_frames(request_queue, streams.requests, stats) => End::Broken,
             () = &mut messages_written => End::Broken,
             () = session.read_replies(streams.replies, stats) => End::Broken,
-            end = when_woken(ended) => end,
+            end = when_woken(self.wait_for_end(&session, silence_probe, sessions)) => end,
         };
         let reason = connection.close_reason();
         let is_closed = || streams.are_unix_sockets && probe.is_some_and(Probe::is_refused);
@@ -286,6 +274,25 @@ impl Dialler {
         }
         connection.close(CloseCode::Done.code(), b"link closed");
         is_wanted.then_some(())
+    }
+
+    /// Waits for the ends that no stream shows, and meanwhile marks a silent peer.
+    async fn wait_for_end(
+        &self,
+        session: &Session,
+        probe: Option<&Probe>,
+        sessions: &watch::Sender<Option<Arc<Session>>>,
+    ) -> End {
+        let described = match self.expected.role {
+            RoleKind::Node => self.described_peer(),
+            _ => format!("the router at {}", self.address),
+        };
+        tokio::select! {
+            _ = session.connection.closed() => End::Broken,
+            () = self.peer_ends(probe, &session.connection) => End::PortClosed,
+            () = sessions.closed() => End::Unused,
+            never = session.watch_silence(&described), if self.watches_silence() => match never {},
+        }
     }
 
     /// Elections and detours deal with a silent node. But a relay's long polls also go to followers.
