@@ -1130,6 +1130,7 @@ Problem = TypedDict("Problem", {
     "mistakes": NotRequired['list[Mistake] | None'],
     "other_legs": NotRequired['list[OtherLeg] | None'],
     "payee_check": NotRequired['PayeeCheck'],
+    "replayed": NotRequired['bool | None'],
     "restore": NotRequired['Restore'],
     "resume": NotRequired['str | None'],
     "rule": NotRequired['PolicyRule'],
@@ -1319,6 +1320,7 @@ Split = TypedDict("Split", {
     "is_complete": 'bool',
     "legs": 'list[Payment]',
     "payer": 'str',
+    "replayed": NotRequired['bool | None'],
 })
 
 SplitRefund = TypedDict("SplitRefund", {

@@ -991,6 +991,7 @@ export interface Problem {
     mistakes?: Array<Mistake> | null;
     other_legs?: Array<OtherLeg> | null;
     payee_check?: PayeeCheck;
+    replayed?: boolean | null;
     restore?: Restore;
     resume?: string | null;
     rule?: PolicyRule;
@@ -1154,6 +1155,7 @@ export interface Split {
     is_complete: boolean;
     legs: Array<Payment>;
     payer: string;
+    replayed?: boolean | null;
 }
 export interface SplitRefund {
     id: string;
