@@ -94,7 +94,7 @@ fn a_refund_of_a_split_names_the_other_legs(api: &Api) {
     let wrong = pence(1, &json!({"payment": plain["id"], "customer": "bob"}));
     let refused = api.post("/v1/refunds", "bob", &wrong).has_problem(400, "unknown_payment");
     refused.blames("customer", plain["payer"].as_str().unwrap());
-    refund("none", 1, &json!({"id": new_payment_id()})).blames("payment", "is not a");
+    refund("none", 1, &json!({"id": new_payment_id()})).blames("payment", "no payment or hold");
 }
 
 fn a_transfer_between_chains_is_listed_once_with_its_end(api: &Api, cluster: &Cluster) {
