@@ -283,10 +283,7 @@ impl Dialler {
         probe: Option<&Probe>,
         sessions: &watch::Sender<Option<Arc<Session>>>,
     ) -> End {
-        let described = match self.expected.role {
-            RoleKind::Node => self.described_peer(),
-            _ => format!("the router at {}", self.address),
-        };
+        let described = self.described_peer();
         tokio::select! {
             _ = session.connection.closed() => End::Broken,
             () = self.peer_ends(probe, &session.connection) => End::PortClosed,
