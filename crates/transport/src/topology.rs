@@ -87,8 +87,7 @@ pub struct Newest {
 
 /// Asks all these nodes at once. Once a majority has answered, it waits no longer for the others.
 ///
-/// A proof must be valid, continue `known`, and under a charter descend from the anchor. A node that sends another
-/// one counts as silent.
+/// A node whose proof is not [acceptable](is_acceptable) counts as silent.
 pub async fn newest(
     links: Vec<PeerLink>,
     trust: &Trust,
@@ -96,11 +95,6 @@ pub async fn newest(
     known: Option<&TopologyProof>,
 ) -> Newest {
     let majority = links.len().min(links.len() / 2 + 1);
-    let counts = |proof: &TopologyProof| {
-        proof.verify(genesis).is_ok()
-            && known.is_none_or(|known| proof.continues(known, genesis))
-            && descends_from_anchor(proof, trust, genesis)
-    };
     let version = known.map(TopologyProof::version);
     let question = |link: PeerLink| async move {
         timeout(REPLY_WAIT, link.is_of_first_release()).await.ok()?.ok()?;
@@ -115,7 +109,7 @@ pub async fn newest(
         && let Some(joined) = asking.join_next().await
     {
         let Ok(Some(answer)) = joined else { continue };
-        if answer.as_deref().is_none_or(counts) {
+        if answer.as_deref().is_none_or(|proof| is_acceptable(proof, trust, genesis, known)) {
             answers += 1;
             let sent = answer.map(|proof| *proof);
             proof = proof.into_iter().chain(sent).max_by_key(TopologyProof::version);
@@ -146,6 +140,19 @@ pub fn ask_once<'a>(
             .then_some(found.proof)
             .ok_or_else(|| io::Error::other("no node answers"))
     })
+}
+
+/// Whether the proof is valid, continues `known`, and under a charter descends from the anchor.
+#[must_use]
+pub fn is_acceptable(
+    proof: &TopologyProof,
+    trust: &Trust,
+    genesis: &Genesis,
+    known: Option<&TopologyProof>,
+) -> bool {
+    proof.verify(genesis).is_ok()
+        && known.is_none_or(|known| proof.continues(known, genesis))
+        && descends_from_anchor(proof, trust, genesis)
 }
 
 /// True without a charter.

@@ -8,7 +8,7 @@ use std::os::unix::fs::symlink;
 use tributary_service::Topology;
 
 use super::fixture::{Fixture, WAIT};
-use crate::cluster::wait_until;
+use crate::cluster::{text, wait_until};
 use crate::versions::Programs;
 
 #[test]
@@ -34,6 +34,23 @@ fn processes_follow_a_move_that_comes_right_after_the_first_topology() {
     fixture.run("machines set-address relay-1 127.0.0.2 --cluster operator");
     let topology = Topology::load(&fixture.path("cluster/topology.toml")).expect("a topology");
     assert_eq!(topology.relays[0].http.ip().to_string(), "127.0.0.2");
+}
+
+#[test]
+fn a_backup_right_after_a_change_has_the_new_topology() {
+    let fixture = Fixture::new(Programs::today());
+    create_and_publish(&fixture);
+    fixture.run_all(&["certificates issue auditor backup --out auditor", "backup new-key key"]);
+    for number in 3..12 {
+        let http = tributary_testnet::reserve_address().expect("a port");
+        publish(&fixture, &format!("[[relay]]\nname = 'relay-{number}'\nhttp = '{http}'\n"));
+        // Unlike `publish`, this does not wait until the processes have the change.
+        fixture.run(&format!("machines remove relay-{number} --cluster operator"));
+        fixture.run("backup create backup --key key --cluster auditor");
+        let mut verify = fixture.command("tributary", "backup verify backup --key key");
+        let said = text(&verify.output().expect("the program runs").stderr);
+        assert!(said.contains("is valid") && !said.contains("warning"), "{said}");
+    }
 }
 
 fn create_and_publish(fixture: &Fixture) {

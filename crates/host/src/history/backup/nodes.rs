@@ -92,7 +92,25 @@ impl<'a> Nodes<'a> {
         Ok(proof)
     }
 
+    /// The ledger's topology, with every change that was acknowledged before the question. `None` if the ledger has
+    /// none. The caller verifies it.
+    pub async fn topology(&mut self) -> Result<Option<TopologyProof>, BackupError> {
+        let (genesis, chain) = (self.genesis, self.genesis.hf_chain());
+        let accept = |reply| match reply {
+            None => Ok(None),
+            Some(NodeReply::Answer(answer)) => match answer.value {
+                AnswerValue::TopologyProof(proof) => Ok(proof),
+                _ => Err(WRONG_KIND.into()),
+            },
+            Some(_) => Err(WRONG_KIND.into()),
+        };
+        let request = NodeRequest::Query { chain, query: Query::ProveTopology };
+        let Some(proof) = self.ask_any(chain, &request, accept).await? else { return Ok(None) };
+        Ok(Some(proof.with_successions(self.head(genesis, chain).await?.successions)))
+    }
+
     /// The [newest](topology::newest) proof of the ledger's topology that the HF chain's nodes have, if it is newer.
+    /// Nodes pass a change on only after a moment.
     ///
     /// # Errors
     /// [`BackupError::Unavailable`] if all are silent. The file may name former validators, so no majority is needed.

@@ -16,6 +16,7 @@ use tributary_ledger::proof::TopologyProof;
 use tributary_ledger::rules_version::RULES_WITH_RECOVERY;
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
+use tributary_transport::topology::is_acceptable;
 use tributary_transport::{Credentials, Endpoint, Trust};
 use tributary_types::codec::Reader;
 use tributary_types::{BlockHeight, ChainId, Hash};
@@ -147,14 +148,14 @@ pub(super) async fn extend(
     let (cluster, written) = (genesis.hash(), &RefCell::default());
     let mut run = Run::new(backup, genesis, before.as_ref(), written);
     let known = before.as_ref().and_then(|it| it.topology.clone());
-    let newer = nodes.topology_after(known.as_ref()).await;
+    let version = known.as_ref().map(TopologyProof::version);
+    let newer = nodes.topology().await?.filter(|proof| Some(proof.version()) > version);
     let shape = run.set_goals(nodes).await?;
-    // With new blocks and an old topology, a restore would give chains to their former nodes. The HF
-    // chain has just answered, so a second question can succeed.
-    let newer = match newer {
-        Ok(newer) => newer,
-        Err(_) => nodes.topology_after(known.as_ref()).await?,
-    };
+    // With new blocks and an old topology, a restore would give chains to their former nodes.
+    if newer.as_ref().is_some_and(|proof| !is_acceptable(proof, trust, genesis, known.as_ref())) {
+        let reason = "the proof of the ledger's topology is not valid".to_owned();
+        return Err(BackupError::Unavailable { chain: genesis.hf_chain(), reason });
+    }
     if let Some(same) = before
         .filter(|it| run.goals.is_empty() && newer.is_none() && it.revocations == trust.to_file())
     {
