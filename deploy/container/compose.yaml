@@ -33,19 +33,35 @@ services:
   relay:
     <<: *process
     command: run relay --config /etc/tributary/relay.toml
+  # Starts only by name: `docker compose up --detach gateway`.
+  gateway:
+    <<: *process
+    profiles: [gateway]
+    command: run gateway --config /etc/tributary/gateway.toml
 
   # For `docker compose run --rm cli status`. Requests and bundles are in this directory.
-  cli:
+  cli: &cli
     image: localhost/tributary
     pull_policy: never
     profiles: [commands]
     network_mode: host
     user: root
+    # A file outside of the volumes, such as a backup, would vanish with the container.
+    read_only: true
+    environment: {TMPDIR: /var/lib/tributary}
     working_dir: /exchange
     volumes:
       - configuration:/etc/tributary
       - data:/var/lib/tributary
       - .:/exchange
+      - /srv/backup:/srv/backup
+
+  # The continuous backup. Starts only by name: `docker compose up --detach backup`.
+  backup:
+    <<: *cli
+    profiles: [backup]
+    restart: unless-stopped
+    command: --cluster auditor backup create /srv/backup --key-file backup.key --follow
 
 volumes:
   configuration:
