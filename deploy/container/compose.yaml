@@ -62,6 +62,11 @@ services:
     profiles: [backup]
     restart: unless-stopped
     command: --cluster auditor backup create /srv/backup --key-file backup.key --follow
+    # As under systemd, it needs none of the machine's keys.
+    volumes:
+      - data:/var/lib/tributary
+      - .:/exchange
+      - /srv/backup:/srv/backup
 
 volumes:
   configuration:
