@@ -2,10 +2,11 @@
 //! docs/operate/sizing.md says.
 //!
 //! The first half of the load is the warm-up. Of the second, the first third is compared with the
-//! last. A process counts only if it has run throughout, and a folder if its node has.
+//! last.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -16,7 +17,7 @@ use std::{fs, io};
 use anyhow::Result;
 
 use super::shop::Answer;
-use super::site::Site;
+use super::site::{Site, metric};
 use super::sleep_until;
 
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -25,6 +26,8 @@ const MIB: u64 = 1 << 20;
 const KEY_MEMORY: u64 = 244;
 /// A single payment with a key, in its block.
 const BLOCK_BYTES: u64 = 950 + 30;
+/// The same block in a node's log in memory. A block with a statement is no larger.
+const LOG_ENTRY_MEMORY: u64 = BLOCK_BYTES + 390;
 /// A reference, two metadata keys with their values, and an event, in PostgreSQL.
 const DATABASE_BYTES: u64 = 2 * (166 + 324 + 2 * 145 + 220);
 /// The median of the minutes' p99 may rise by half.
@@ -35,6 +38,8 @@ enum Resource {
     OpenFiles,
     Memory,
     Disk,
+    /// Of all chains of a node. They explain its memory, and are not judged themselves.
+    LogEntries,
 }
 
 #[derive(Debug, Clone)]
@@ -61,11 +66,14 @@ pub fn watch(site: &Site, begin: Instant, is_over: &AtomicBool) -> Result<Vec<Sa
                 value,
             }));
         };
+        let nodes = site.topology().nodes;
         for (name, pid) in site.pids()? {
             // A fault may just have ended the process.
             let files = fs::read_dir(format!("/proc/{pid}/fd")).ok();
             add(&name, pid, Resource::OpenFiles, files.map(|it| it.count() as u64));
             add(&name, pid, Resource::Memory, resident_bytes(pid));
+            let node = nodes.iter().find(|node| node.name == name);
+            add(&name, pid, Resource::LogEntries, node.and_then(|node| log_entries(node.http)));
             let bytes = disk_bytes(&root.join(&name).join("data"))?;
             add(&name, pid, Resource::Disk, Some(bytes).filter(|bytes| *bytes > 0));
         }
@@ -82,6 +90,13 @@ fn resident_bytes(pid: u32) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1_024)
+}
+
+/// `None` while the node is down or starts.
+fn log_entries(http: SocketAddr) -> Option<u64> {
+    let sum = |name| metric(http, name, "").ok()?.into_iter().reduce(|sum, index| sum + index);
+    let first = sum("tributary_raft_first_index")?;
+    Some((sum("tributary_raft_last_index")? - first) as u64)
 }
 
 /// Files come and go meanwhile, so a missing one counts as empty.
@@ -105,18 +120,21 @@ pub fn save(samples: &[Sample], path: &Path) -> Result<()> {
     Ok(fs::write(path, text)?)
 }
 
-/// How much a peak may rise during so many requests.
-fn rise_max(name: &str, resource: Resource, requests: u64) -> u64 {
+/// How much a peak may rise during so many requests, while the log gains so many entries.
+fn rise_max(name: &str, resource: Resource, requests: u64, entries: u64) -> Option<u64> {
     let has_chains = ["shard", "hf", "observer"].iter().any(|role| name.starts_with(role));
-    match resource {
+    Some(match resource {
         // Connections come and go, and a store opens and merges its files.
         Resource::OpenFiles => 24,
-        // A node's heap grows in steps of 64 MiB.
-        Resource::Memory if has_chains => 64 * MIB + requests * KEY_MEMORY,
+        // A node's database fills 64 MiB of buffers.
+        Resource::Memory if has_chains => {
+            64 * MIB + requests * KEY_MEMORY + entries * LOG_ENTRY_MEMORY
+        }
         Resource::Memory => 16 * MIB,
         Resource::Disk if name == "database" => requests * DATABASE_BYTES,
         Resource::Disk => requests * BLOCK_BYTES,
-    }
+        Resource::LogEntries => return None,
+    })
 }
 
 /// Prints what was compared, and returns the violations.
@@ -124,19 +142,25 @@ pub fn check(samples: &[Sample], answers: &[Answer], length: Duration) -> Vec<St
     let [early, late] = [length / 2..length * 2 / 3, length * 5 / 6..length];
     let requests = answers.iter().filter(|it| (early.end..late.end).contains(&it.due)).count();
     let mut series: BTreeMap<_, Vec<&Sample>> = BTreeMap::new();
-    for sample in samples.iter().filter(|sample| sample.at >= early.start) {
+    for sample in samples {
         series.entry((sample.resource, &sample.name)).or_default().push(sample);
     }
-    let mut violations = Vec::new();
-    for ((resource, name), series) in series {
+    let peaks = |series: &Vec<&Sample>| {
         let peak = |period: &Range<Duration>| {
             series.iter().filter(|it| period.contains(&it.at)).map(|it| it.value).max()
         };
-        if series.iter().any(|sample| sample.pid != series[0].pid) {
-            continue;
-        }
-        let (Some(before), Some(after)) = (peak(&early), peak(&late)) else { continue };
-        let allowed = before + rise_max(name, resource, requests as u64);
+        peak(&early).zip(peak(&late))
+    };
+    let mut violations = Vec::new();
+    for (&(resource, name), samples) in &series {
+        let Some((before, after)) = peaks(samples) else { continue };
+        let pids = samples.iter().filter(|it| it.at >= early.start).map(|it| it.pid);
+        let was_restarted = pids.clone().min() != pids.max();
+        let log = series.get(&(Resource::LogEntries, name)).and_then(peaks).unwrap_or_default();
+        // The memory into which a node reads its log is not reused for new entries.
+        let entries = if was_restarted { log.1 } else { log.1.saturating_sub(log.0) };
+        let Some(rise) = rise_max(name, resource, requests as u64, entries) else { continue };
+        let allowed = before + rise;
         let unit = if resource == Resource::OpenFiles { 1 } else { MIB };
         let [from, to, limit] = [before, after, allowed].map(|value| value / unit);
         let line = format!("{resource:?} of {name}: from {from} to {to}, at most {limit}");
@@ -188,5 +212,25 @@ mod tests {
             violations(|minute| minute * 2, |minute| minute),
             ["OpenFiles of relay-1: from 78 to 118, at most 102", "p99: from 35.0ms to 55.0ms"]
         );
+    }
+
+    #[test]
+    fn a_node_may_grow_with_its_log_and_by_one_more_log_after_a_restart() {
+        let violations = |entries_per_minute: u64, restart_minute| {
+            let samples = (0..60).flat_map(|minute| {
+                let (at, pid) = (Duration::from_mins(minute), u32::from(minute >= restart_minute));
+                let sample =
+                    |resource, value| Sample { at, name: "hf-1".to_owned(), pid, resource, value };
+                [
+                    sample(Resource::Memory, minute * 5 * MIB),
+                    sample(Resource::LogEntries, minute * entries_per_minute),
+                ]
+            });
+            check(&samples.collect::<Vec<_>>(), &[], Duration::from_hours(1))
+        };
+        assert_eq!(violations(2_000, 10), [""; 0]);
+        assert_eq!(violations(1_000, 10), ["Memory of hf-1: from 195 to 295, at most 285"]);
+        assert_eq!(violations(1_000, 45), [""; 0]);
+        assert_eq!(violations(0, 45), ["Memory of hf-1: from 195 to 295, at most 259"]);
     }
 }

@@ -1,13 +1,12 @@
 //! Compares the shop's answers with everything else that tells of its payments.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
 use super::shop::{Answer, CUSTOMERS, Kind, MERCHANTS, Request, Shop, agent, in_parallel, text};
-use super::site::{self, Site, WAIT};
+use super::site::{self, Site, WAIT, metric};
 use crate::commands::wait_until;
 
 /// Requests that are repeated or read again, spread over the whole load.
@@ -100,13 +99,6 @@ pub fn backup(site: &Site) -> Result<()> {
     let lag = metric(site.backup_http, "tributary_backup_lag_seconds", "")?;
     ensure!(matches!(lag[..], [lag] if lag <= BACKUP_LAG_MAX), "its lag is {lag:?} s");
     site.run(&site::backup("verify")).map(drop)
-}
-
-/// The values of a process's metric whose labels contain this text.
-fn metric(http: SocketAddr, name: &str, label: &str) -> Result<Vec<f64>> {
-    let text = agent().get(format!("http://{http}/metrics")).call()?.body_mut().read_to_string()?;
-    let lines = text.lines().filter(|line| line.starts_with(name) && line.contains(label));
-    lines.map(|line| Ok(line.rsplit(' ').next().unwrap_or(line).parse()?)).collect()
 }
 
 /// After the leap of the clocks, the keys, holds, refunded sums, texts and indexed events are gone.

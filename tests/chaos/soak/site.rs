@@ -208,3 +208,10 @@ impl<'a> Site<'a> {
 pub fn backup(verb: &str) -> String {
     format!("--cluster auditor backup {verb} backup --key store.key")
 }
+
+/// The values of a process's metric whose labels contain this text.
+pub fn metric(http: SocketAddr, name: &str, label: &str) -> Result<Vec<f64>> {
+    let text = agent().get(format!("http://{http}/metrics")).call()?.body_mut().read_to_string()?;
+    let lines = text.lines().filter(|line| line.starts_with(name) && line.contains(label));
+    lines.map(|line| Ok(line.rsplit(' ').next().unwrap_or(line).parse()?)).collect()
+}
