@@ -24,8 +24,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use rocksdb::{
-    Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBIterator, FlushOptions, IteratorMode,
-    LogLevel, Options, ReadOptions, WriteBatch, WriteOptions,
+    ColumnFamily, ColumnFamilyDescriptor, DB, DBIterator, FlushOptions, IteratorMode, LogLevel,
+    Options, ReadOptions, WriteBatch, WriteOptions,
 };
 use tributary_replica::store::StorageFault;
 use tributary_types::ChainId;
@@ -35,7 +35,7 @@ use crate::body_files::BodyFiles;
 use crate::checkpoints::Checkpoints;
 use crate::direct_io::supports_direct_io;
 use crate::directory::{FORMAT_FILE, LockedDirectory};
-use crate::family::Family;
+use crate::family::{Family, table_cache};
 use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault};
 use crate::keys::{chain_end, chain_start};
 use crate::marks::MarkStore;
@@ -112,7 +112,7 @@ impl Database {
         let directory = LockedDirectory::hold_any(directory, FORMAT..=FORMAT_WITH_REMOVED_BLOCKS)?;
         let path = directory.path().join(ENGINE_DIRECTORY);
         check_complete(directory.path(), &path)?;
-        let cache = Cache::new_lru_cache(limits.cache_bytes);
+        let cache = table_cache(limits.cache_bytes);
         let mut options = options(limits);
         let is_direct = supports_direct_io(&directory.path().join(FORMAT_FILE));
         options.set_use_direct_io_for_flush_and_compaction(is_direct);

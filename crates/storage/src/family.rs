@@ -4,7 +4,10 @@
 //! are in blob files. Compaction does not rewrite those, so each byte is written once instead of
 //! three times.
 
-use rocksdb::{BlockBasedOptions, Cache, ChecksumType, DBCompressionType, Options};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompressionType,
+    LruCacheOptions, Options,
+};
 
 /// Values above this go to blob files, which compaction never rewrites.
 const BLOB_BYTES_MIN: u64 = 4 << 10;
@@ -12,6 +15,9 @@ const BLOB_FILE_BYTES_MAX: u64 = 128 << 20;
 /// LZ4's acceleration for blobs, in RocksDB's notation. Half of each body is random bytes. For
 /// bodies, level -8 gives the same size in two thirds of the time.
 const BLOB_COMPRESSION: &str = "blob_compression_opts={level=-8}";
+/// A value that is larger than a shard of the cache is never cached. Earlier releases wrote a table's
+/// index as one value of up to 1 MB, and RocksDB's own shards have 512 KiB.
+const CACHE_SHARD_BYTES_MIN: usize = 4 << 20;
 
 /// [`keys`](crate::keys) has the format of their keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,6 +84,13 @@ impl Family {
     }
 }
 
+pub(crate) fn table_cache(bytes: usize) -> Cache {
+    let mut options = LruCacheOptions::default();
+    options.set_capacity(bytes);
+    options.set_num_shard_bits((bytes / CACHE_SHARD_BYTES_MIN).max(1).ilog2().cast_signed());
+    Cache::new_lru_cache_opts(&options)
+}
+
 /// Sets the format of RocksDB's files, and their cache.
 pub(crate) fn table_options(options: &mut Options, cache: &Cache) {
     let mut table = BlockBasedOptions::default();
@@ -85,7 +98,53 @@ pub(crate) fn table_options(options: &mut Options, cache: &Cache) {
     // RocksDB's default is CRC-32C, which a portable build computes without the processor's
     // instructions for it.
     table.set_checksum_type(ChecksumType::XXH3);
+    // The indexes of a long history do not fit the cache, so they are read in parts.
+    table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     table.set_cache_index_and_filter_blocks(true);
     options.set_block_based_table_factory(&table);
     options.set_compression_type(DBCompressionType::Lz4);
+}
+
+#[cfg(test)]
+mod tests {
+    use rocksdb::DB;
+    use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
+
+    use super::*;
+    use crate::database::{DatabaseLimits, engine_options};
+
+    fn with_cache(bytes: usize) -> Options {
+        let mut options = engine_options();
+        table_options(&mut options, &table_cache(bytes));
+        options
+    }
+
+    /// Writes one table with a block for each key, and so with an index of about 800 KB. Returns the
+    /// bytes that a hundred lookups read from it, after a first one.
+    fn bytes_read(mut written: Options, read: &Options) -> u64 {
+        let directory = tempfile::tempdir().unwrap();
+        written =
+            written.get_options_from_string("block_based_table_factory={block_size=1}").unwrap();
+        let rocksdb = DB::open(&written, &directory).unwrap();
+        (0..40_000_u64).for_each(|key| rocksdb.put(key.to_be_bytes(), "value").unwrap());
+        rocksdb.flush().unwrap();
+        drop(rocksdb);
+        let rocksdb = DB::open(read, &directory).unwrap();
+        let get = |key: u64| assert!(rocksdb.get(key.to_be_bytes()).unwrap().is_some());
+        get(0);
+        set_perf_stats(PerfStatsLevel::EnableCount);
+        let mut counts = PerfContext::default();
+        counts.reset();
+        (1..=100).for_each(get);
+        counts.metric(PerfMetric::BlockReadByte)
+    }
+
+    #[test]
+    fn lookups_do_not_read_a_whole_index_again() {
+        let usual = with_cache(DatabaseLimits::default().cache_bytes);
+        let of_earlier_release = bytes_read(engine_options(), &usual);
+        let beyond_the_cache = bytes_read(usual, &with_cache(64 << 10));
+        assert!((1..50_000).contains(&of_earlier_release), "{of_earlier_release}");
+        assert!((1..50_000).contains(&beyond_the_cache), "{beyond_the_cache}");
+    }
 }

@@ -74,7 +74,7 @@ pub use checkpoints::Checkpoints;
 pub use database::{Database, DatabaseLimits};
 pub use kept_checkpoint::KeptCheckpoint;
 pub use log::{LogLimits, LogMaintainer, RaftEngineLog};
-pub use marks::{MarkStore, StoredMark, Thinning};
+pub use marks::{BlockSpan, MarkStore, StoredMark, Thinning};
 pub use pack_index::{PackId, PackIndex};
 pub use page_table::PagePlace;
 pub use sealed::{SealedFault, SealedPages};

@@ -2,27 +2,29 @@
 //!
 //! ```text
 //! database/marks/    chain → the last marked height; chain, account, height → a mark;
-//!                    chain, 0 → the last thinned height
+//!                    chain, 0 → the last thinned height; chain, kind, height → times of ids
 //! ```
 //!
 //! Marks are made from blocks and can be made again. So nothing is synced, and a damaged store is
 //! deleted. A crash loses the newest writes, each as a whole. Programs of earlier releases do not
 //! look into this directory, and would refuse a further column family in the main database.
 
+mod id_times;
 mod thinning;
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
-use rocksdb::{Cache, DB, ReadOptions, WriteBatch, WriteOptions};
+use rocksdb::{DB, ReadOptions, WriteBatch, WriteOptions};
 use tributary_replica::store::StorageFault;
 use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{AccountId, BlockHeight, ChainId};
 
+pub use self::id_times::BlockSpan;
 pub use self::thinning::Thinning;
 use crate::database::{DatabaseLimits, options};
-use crate::family::table_options;
+use crate::family::{table_cache, table_options};
 use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault, undecodable};
 use crate::keys::chain_start;
 use crate::values;
@@ -62,7 +64,7 @@ impl MarkStore {
         }
         let mut options = options(LIMITS);
         options.set_max_open_files(OPEN_FILES_MAX);
-        table_options(&mut options, &Cache::new_lru_cache(LIMITS.cache_bytes));
+        table_options(&mut options, &table_cache(LIMITS.cache_bytes));
         let opened = DB::open(&options, &self.path)
             .map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
         *self.rocksdb.write().unwrap_or_else(PoisonError::into_inner) = Some(opened);
@@ -94,7 +96,7 @@ impl MarkStore {
     /// # Errors
     /// [`StorageFault`].
     pub fn marked(&self, chain: ChainId) -> Result<BlockHeight, StorageFault> {
-        self.read().as_ref().map_or(Ok(BlockHeight::new(0)), |it| self.marked_in(it, chain))
+        self.height_at(&chain_start(chain))
     }
 
     /// As [`MarkStore::marked`], and the account's first mark at `height` or above. The mark is of
@@ -110,7 +112,7 @@ impl MarkStore {
     ) -> Result<(BlockHeight, Option<StoredMark>), StorageFault> {
         let guard = self.read();
         let Some(rocksdb) = guard.as_ref() else { return Ok((BlockHeight::new(0), None)) };
-        let marked = self.marked_in(rocksdb, chain)?;
+        let marked = self.height_in(rocksdb, &chain_start(chain))?;
         let mut options = ReadOptions::default();
         let last = mark_key(chain, account.get(), BlockHeight::new(u64::MAX));
         options.set_iterate_upper_bound([&last[..], &[0]].concat());
@@ -142,6 +144,10 @@ impl MarkStore {
         }
         let key = chain_start(chain);
         batch.put(key, values::seal(&key, |out| marked.encode(out)));
+        self.apply_if_open(batch)
+    }
+
+    fn apply_if_open(&self, batch: WriteBatch) -> Result<(), StorageFault> {
         let (guard, reason) = (self.read(), "it is closed".to_owned());
         let closed = || StorageFault::Io { action: format!("write {}", self.describe()), reason };
         self.apply(guard.as_ref().ok_or_else(closed)?, batch)
@@ -154,12 +160,16 @@ impl MarkStore {
         written.map_err(|error| rocksdb_fault(format!("write {}", self.describe()), &error))
     }
 
-    fn marked_in(&self, rocksdb: &DB, chain: ChainId) -> Result<BlockHeight, StorageFault> {
-        let key = chain_start(chain);
+    /// Zero without a value, and while the store is closed.
+    fn height_at(&self, key: &[u8]) -> Result<BlockHeight, StorageFault> {
+        self.read().as_ref().map_or(Ok(BlockHeight::new(0)), |it| self.height_in(it, key))
+    }
+
+    fn height_in(&self, rocksdb: &DB, key: &[u8]) -> Result<BlockHeight, StorageFault> {
         let found = rocksdb.get_pinned(key);
         let found = found.map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
         let Some(stored) = found else { return Ok(BlockHeight::new(0)) };
-        decode_exact(self.checked(&key, &stored)?).map_err(|it| undecodable(self.describe(), &it))
+        decode_exact(self.checked(key, &stored)?).map_err(|it| undecodable(self.describe(), &it))
     }
 
     fn checked<'a>(&self, key: &[u8], stored: &'a [u8]) -> Result<&'a [u8], StorageFault> {

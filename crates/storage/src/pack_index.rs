@@ -11,13 +11,13 @@
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-use rocksdb::{Cache, DB, WriteOptions};
+use rocksdb::{DB, WriteOptions};
 use tributary_replica::store::StorageFault;
 use tributary_types::codec::{Decode, Encode, decode_exact};
 use tributary_types::{BlockHeight, ChainId, Hash, TimeMs, canonical};
 
 use crate::database::{DatabaseLimits, options};
-use crate::family::table_options;
+use crate::family::{table_cache, table_options};
 use crate::fault::{corrupt, rocksdb_fault, rocksdb_read_fault, undecodable};
 use crate::keys::{chain_start, height_key};
 use crate::{search, values};
@@ -64,7 +64,7 @@ impl PackIndex {
     pub(crate) fn open(path: PathBuf) -> Result<Self, StorageFault> {
         let mut options = options(LIMITS);
         options.set_max_open_files(OPEN_FILES_MAX);
-        table_options(&mut options, &Cache::new_lru_cache(LIMITS.cache_bytes));
+        table_options(&mut options, &table_cache(LIMITS.cache_bytes));
         let rocksdb = DB::open(&options, &path)
             .map_err(|error| rocksdb_fault(format!("open {}", path.display()), &error))?;
         Ok(Self { path, rocksdb, recording: Mutex::default() })

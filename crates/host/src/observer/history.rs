@@ -247,7 +247,7 @@ impl History {
             shared_chain: Arc::default(),
             published: Arc::default(),
             certified,
-            reader: Arc::new(BlockReader::new(chain, blocks, cached_max)),
+            reader: Arc::new(BlockReader::new(chain, blocks, cached_max).with_marks(&self.marks)),
             marks: Arc::clone(&self.marks),
             missing: Arc::default(),
             snapshots: Arc::default(),

@@ -1,14 +1,15 @@
-//! Thins the marks of old blocks: an account keeps its first mark in each period.
+//! Thins the marks of old blocks: an account keeps its first mark in each period. The times of
+//! their ids go, because the index of packs has them.
 
 use std::ops::RangeInclusive;
 
 use rocksdb::{DBRawIterator, WriteBatch};
 use tributary_replica::store::StorageFault;
-use tributary_types::codec::{Encode as _, decode_exact};
+use tributary_types::codec::Encode as _;
 use tributary_types::{BlockHeight, ChainId};
 
-use super::{MarkStore, mark_key};
-use crate::fault::{corrupt, rocksdb_read_fault, undecodable};
+use super::{MarkStore, id_times, mark_key};
+use crate::fault::{corrupt, rocksdb_read_fault};
 use crate::keys::chain_start;
 use crate::values;
 
@@ -39,11 +40,7 @@ impl MarkStore {
     /// # Errors
     /// [`StorageFault`].
     pub fn thinned(&self, chain: ChainId) -> Result<BlockHeight, StorageFault> {
-        let (guard, key) = (self.read(), thinned_key(chain));
-        let found = guard.as_ref().map(|rocksdb| rocksdb.get(key)).transpose();
-        let found = found.map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
-        let Some(stored) = found.flatten() else { return Ok(BlockHeight::new(0)) };
-        decode_exact(self.checked(&key, &stored)?).map_err(|it| undecodable(self.describe(), &it))
+        self.height_at(&thinned_key(chain))
     }
 
     /// Takes one step, and returns the rest of the pass. `period` tells to which period the mark of an
@@ -86,6 +83,7 @@ impl MarkStore {
         if next.is_none() {
             let key = thinned_key(chain);
             batch.put(key, values::seal(&key, |out| heights.end().encode(out)));
+            id_times::remove_through(&mut batch, chain, *heights.end());
         }
         self.apply(rocksdb, batch)?;
         Ok(next.map(|next| Thinning { chain, heights, next }))

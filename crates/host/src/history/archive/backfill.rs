@@ -184,7 +184,10 @@ impl<S: BlockSource> Backfill<S> {
             return Ok(());
         }
         let reader = Arc::clone(&self.context.reader);
-        match blocking(move || reader.first_gap(height..=top)).await? {
+        // From a block that is here, the search for a gap could read every header up to the top.
+        let gap =
+            move || if reader.has(height)? { Ok(None) } else { reader.first_gap(height..=top) };
+        match blocking(gap).await? {
             Some(run) if *run.start() == height => {
                 self.gaps.push_first(Gap { low: height, high: *run.end(), top: None });
                 if self.unsearched.is_none() {

@@ -14,6 +14,7 @@ use tributary_wire::node::ArchivedBlock;
 use crate::history::archive::block::Block;
 use crate::history::archive::cache::BlockCache;
 use crate::history::archive::id_times::{IdTimes, KnownTimes};
+use crate::history::archive::marks::Marks;
 use crate::history::archive::verify;
 
 /// Bounds the stored blocks of one chain that stay in memory.
@@ -28,6 +29,8 @@ pub struct BlockReader {
     recent: Mutex<Recent>,
     cache: Mutex<BlockCache>,
     id_times: Mutex<KnownTimes>,
+    /// They have the times of the ids in older blocks.
+    marks: Option<Arc<Marks>>,
     decoded: AtomicU64,
 }
 
@@ -57,7 +60,12 @@ impl BlockReader {
     pub fn new(chain: ChainId, store: Arc<dyn BlockStore>, cached_payments_max: usize) -> Self {
         let cache = Mutex::new(BlockCache::new(cached_payments_max));
         let (waiting, recent, id_times, decoded) = Default::default();
-        Self { chain, store, waiting, recent, cache, id_times, decoded }
+        Self { chain, store, waiting, recent, cache, id_times, marks: None, decoded }
+    }
+
+    #[must_use]
+    pub fn with_marks(self, marks: &Arc<Marks>) -> Self {
+        Self { marks: Some(Arc::clone(marks)), ..self }
     }
 
     #[must_use]
@@ -113,6 +121,16 @@ impl BlockReader {
         lock(&self.id_times).note(height, times);
     }
 
+    pub(super) fn noted_ids(&self, height: BlockHeight) -> Option<IdTimes> {
+        lock(&self.id_times).get(height)
+    }
+
+    /// The last of the executed blocks up to `last` that no longer waits to be stored.
+    pub(super) fn last_stored(&self, last: BlockHeight) -> BlockHeight {
+        let first = self.waiting().blocks.keys().next().copied();
+        first.map_or(last, |first| last.min(BlockHeight::new(first.get().saturating_sub(1))))
+    }
+
     /// The heights in `within` whose blocks may have an outcome of `id`, ascending. No block is
     /// read for this.
     pub fn candidates(
@@ -120,13 +138,25 @@ impl BlockReader {
         within: Range<BlockHeight>,
         id: &PaymentId,
     ) -> Result<Vec<BlockHeight>, StorageFault> {
-        let without = self.store.runs_without_id(self.chain, within.clone(), id.time())?;
-        let mut heights = lock(&self.id_times).candidates(within, id);
-        heights.retain(|height| {
-            let run = without.get(without.partition_point(|run| run.end() < height));
-            !run.is_some_and(|run| run.contains(height))
-        });
+        let mut without = self.store.runs_without_id(self.chain, within.clone(), id.time())?;
+        if let Some(marks) = &self.marks {
+            without.extend(marks.runs_without_id(self.chain, &within, id.time()));
+        }
+        without.sort_unstable_by_key(|run| *run.start());
+        let (known, mut next, mut heights) = (lock(&self.id_times), within.start, Vec::new());
+        for run in without {
+            heights.extend(known.candidates(next..within.end.min(*run.start()), id));
+            next = next.max(run.end().next());
+        }
+        heights.extend(known.candidates(next..within.end, id));
         Ok(heights)
+    }
+
+    /// Whether the index of packs has the times of a block's ids.
+    pub(super) fn has_packed_id_times(&self, height: BlockHeight) -> Result<bool, StorageFault> {
+        let of_no_id = TimeMs::new(u64::MAX);
+        let known = self.store.runs_without_id(self.chain, height..height.next(), of_no_id)?;
+        Ok(known.iter().any(|run| run.contains(&height)))
     }
 
     /// The decoded block at a height; `None` if this replica lacks it. A replica that a snapshot

@@ -5,8 +5,8 @@
 //! a read. A few ids are submitted again much later. They do not spoil this, since a block's times
 //! are kept as several spans.
 //!
-//! The times are noted when a block is stored and when a search has read it. They are kept only in
-//! memory, for a bounded number of blocks. A block without known times has to be read.
+//! [`super::marks`] keep the times on disk. They are noted in memory first, when a block is stored and
+//! when a search has read it. A block without known times has to be read.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -23,8 +23,7 @@ use tributary_types::{
 
 use crate::history::archive::block::Block;
 
-/// Most blocks of one chain whose times are kept, about 6 MiB. That covers the 11 minutes of the
-/// default window at 90 blocks a second.
+/// Most blocks of one chain whose times are kept in memory, about 6 MiB.
 pub const BLOCKS_MAX: usize = 65_536;
 /// Most spans per block. If the times need more, the ones that are far apart share a span.
 const SPANS_MAX: usize = 4;
@@ -165,6 +164,11 @@ impl KnownTimes {
                 self.by_height.remove(&oldest);
             }
         }
+    }
+
+    #[must_use]
+    pub fn get(&self, height: BlockHeight) -> Option<IdTimes> {
+        self.by_height.get(&height).copied()
     }
 
     /// The heights in `within` whose blocks may have an outcome of `id`, ascending. Empty if the

@@ -15,25 +15,29 @@
 //! Marks only shorten the way along the links. Where there is none, a read begins at the newest
 //! entry, so a missing mark never means that nothing moved.
 //!
+//! The store also has the times in the ids of each block, for [`super::search`].
+//!
 //! | module | |
 //! | --- | --- |
 //! | [`marker`] | makes the marks of one chain, block by block from the first |
-//! | [`background`] | the thread that runs the markers |
+//! | [`id_times`] | stores the times of one chain's ids |
+//! | [`background`] | the thread that runs both |
 //! | [`seek`] | finds the last entry before a block |
 //! | [`totals`] | finds a merchant's totals before a time |
 
 pub mod background;
+pub mod id_times;
 pub mod marker;
 pub mod seek;
 pub mod totals;
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
 use tributary_replica::store::StorageFault;
 use tributary_storage::{MarkStore, StoredMark, Thinning};
-use tributary_types::{AccountId, BlockHeight, ChainId, Position};
+use tributary_types::{AccountId, BlockHeight, ChainId, Position, TimeMs};
 use tributary_wire::history::HistoryTotals;
 
 /// A head is stored as a mark at this height.
@@ -108,6 +112,19 @@ impl Marks {
         period: &dyn Fn(u128, BlockHeight) -> Result<u64, StorageFault>,
     ) -> Result<Option<Thinning>, StorageFault> {
         self.store.thin(thinning, period).map_err(|fault| self.noted(fault))
+    }
+
+    /// See [`MarkStore::runs_without_id`]. Times that cannot be read count as missing.
+    pub(super) fn runs_without_id(
+        &self,
+        chain: ChainId,
+        within: &Range<BlockHeight>,
+        time: TimeMs,
+    ) -> Vec<RangeInclusive<BlockHeight>> {
+        self.store.runs_without_id(chain, within, time).unwrap_or_else(|fault| {
+            tracing::warn!(%chain, "a search does without marks: {}", self.noted(fault));
+            Vec::new()
+        })
     }
 
     /// Marks that cannot be read count as missing.

@@ -11,10 +11,9 @@
 //!
 //! The worst case is an id that the chain does not know: the whole window is searched. Blocks whose
 //! ids are known to have other times ([`crate::history::archive::id_times`]) are skipped without a read.
-//! After a restart no times are known, so the first search reads the whole window: 11 minutes of
-//! 10,000 payments a second are 1 GiB, about 3 s at the 350 MiB/s that storage's example `archive`
-//! measures. A search notes the times of every block that it reads. So if a search is given up, the
-//! next one for the id is shorter.
+//! Where no times are stored yet, a search reads the whole window: 11 minutes of 10,000 payments a
+//! second are 1 GiB, about 3 s at the 350 MiB/s that storage's example `archive` measures. It notes
+//! the times of every block that it reads. So if it is given up, the next one for the id is shorter.
 
 use std::cell::Cell;
 
@@ -169,6 +168,7 @@ impl<'a> Search<'a> {
             |hit: &Hit| hit.is_late && !hit.code.is_pending() && hit.payment == pending.payment;
         let mut next = pending.position.height();
         while next <= last {
+            self.require_caller()?;
             let end = BlockHeight::new(next.get().saturating_add(CANDIDATES_MAX)).min(last.next());
             for height in self.reader.candidates(next..end, &self.id)? {
                 if let Some(hit) = self.look(height)?.into_iter().find(decides) {

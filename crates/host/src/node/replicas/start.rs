@@ -185,7 +185,8 @@ impl ReplicaStarter {
         let (certified_sender, certified) = watch::channel(None);
         let published = Arc::new(Published::default());
         let blocks = Arc::clone(&self.storage.blocks);
-        let reader = Arc::new(BlockReader::new(place.chain, blocks, limits.cached_payments_max));
+        let reader = BlockReader::new(place.chain, blocks, limits.cached_payments_max);
+        let reader = Arc::new(reader.with_marks(&self.storage.marks));
         let missing = Arc::new(MissingBlocks::default());
         let network = self.follower.dial(place, peer_sender.clone());
         let (store, others) = (self.storage.database.sealed(), Box::new(network.archives()));

@@ -9,8 +9,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tributary_transport::Outage;
+use tributary_types::BlockHeight;
 
 use super::Marks;
+use super::id_times::{IdTimesWriter, Left};
 use super::marker::{Marker, Progress};
 use crate::chain::{ChainHandle, Published};
 use crate::history::archive::blocks::BlockReader;
@@ -39,6 +41,11 @@ struct MarkedChain {
     marked: u64,
     retry_at: Option<Instant>,
     outage: Outage,
+    id_times: IdTimesWriter,
+    /// New blocks are added to it only once a second, so that its runs are long.
+    id_times_due: Instant,
+    id_times_retry_at: Instant,
+    id_times_outage: Outage,
 }
 
 impl Background {
@@ -64,6 +71,13 @@ impl Background {
                     marked: 0,
                     retry_at: None,
                     outage: Outage::default(),
+                    id_times: IdTimesWriter::new(
+                        Arc::clone(&self.marks),
+                        Arc::clone(&handle.reader),
+                    ),
+                    id_times_due: Instant::now(),
+                    id_times_retry_at: Instant::now(),
+                    id_times_outage: Outage::default(),
                 });
             }
         }
@@ -95,7 +109,10 @@ impl Background {
     fn round(&mut self) -> bool {
         self.follow_hosted();
         if self.marks.delete_if_damaged() {
-            self.chains.iter_mut().for_each(|chain| chain.marker.forget());
+            for chain in &mut self.chains {
+                chain.marker.forget();
+                chain.id_times.forget();
+            }
         }
         self.chains.iter_mut().fold(false, |is_behind, chain| chain.step() | is_behind)
     }
@@ -114,11 +131,10 @@ impl MarkedChain {
                     if let Some(seconds) = self.outage.ends(now) {
                         tracing::info!(%chain, "blocks are marked again after {seconds} s");
                     }
-                    if !lacks_block {
+                    if lacks_block {
+                        self.demand(marked.next());
+                    } else {
                         self.retry_at = None;
-                    } else if !self.missing.may_lack_blocks() {
-                        // The backfill does not know of deep gaps and of damaged blocks.
-                        self.missing.demand(marked.next());
                     }
                 }
                 Err(error) => {
@@ -128,8 +144,42 @@ impl MarkedChain {
                 }
             }
         }
+        let has_more_id_times = self.id_times_retry_at <= now && self.store_id_times(last, now);
         self.reader.release_recent();
         measure::unmarked_blocks(chain, last.get().saturating_sub(self.marked));
-        self.retry_at.is_none() && self.marked < last.get()
+        has_more_id_times || self.retry_at.is_none() && self.marked < last.get()
+    }
+
+    /// Returns whether more can be stored now.
+    fn store_id_times(&mut self, last: BlockHeight, now: Instant) -> bool {
+        let (chain, mut added) = (self.reader.chain(), Ok(()));
+        if self.id_times_due <= now {
+            self.id_times_due = now + ROUND_INTERVAL;
+            added = self.id_times.add(last);
+        }
+        match added.and_then(|()| self.id_times.step()) {
+            Ok(Left::More) => return true,
+            Ok(Left::Nothing) => {
+                if let Some(seconds) = self.id_times_outage.ends(now) {
+                    tracing::info!(%chain, "the times of ids are stored again after {seconds} s");
+                }
+                return false;
+            }
+            Ok(Left::Missing(height)) => self.demand(height),
+            Err(fault) => {
+                if self.id_times_outage.fails(&fault.to_string(), now).is_some() {
+                    tracing::warn!(%chain, "the times of ids are not stored, so old payments are slow to find: {fault}");
+                }
+            }
+        }
+        self.id_times_retry_at = now + RETRY_INTERVAL;
+        false
+    }
+
+    /// The backfill does not know of deep gaps and of damaged blocks.
+    fn demand(&self, height: BlockHeight) {
+        if !self.missing.may_lack_blocks() {
+            self.missing.demand(height);
+        }
     }
 }

@@ -1,17 +1,21 @@
 //! What marks do when blocks are missing or wrong, and when their store is damaged.
 
+use std::cell::Cell;
 use std::path::Path;
 use std::sync::Arc;
 
 use tributary_replica::store::StoredBlock;
-use tributary_types::{AccountClass, Amount, OutcomeCode, PaymentId, Receipt, TimeMs};
+use tributary_types::{AccountClass, Amount, OutcomeCode, PaymentId, Receipt};
 use tributary_wire::history::HistoryEnd;
 
+use super::id_times::{IdTimesWriter, Left};
 use super::marker::{MarkError, Marker, Progress};
 use super::seek::History;
 use super::*;
 use crate::history::archive::block::samples::{account, payment, replica_with, stored_block_of};
 use crate::history::archive::blocks::BlockReader;
+use crate::history::archive::id_times::IdTimes;
+use crate::history::archive::search::{IdWindow, Search};
 
 const LAST: BlockHeight = BlockHeight::new(1_000);
 
@@ -98,6 +102,74 @@ fn damaged_marks_count_as_missing_and_are_made_again() {
     assert!(marks.delete_if_damaged() && !marks.delete_if_damaged());
     step(&marks, &reader).unwrap();
     assert_eq!(received(&marks, &reader, 900), Some(899 * 5));
+}
+
+/// Searches for the id of block 300, and for another one of the same time, as after a restart. Returns
+/// how many blocks each search has read.
+fn search(marks: &Arc<Marks>, last: u64) -> [u64; 2] {
+    let blocks: Vec<_> = (1..=last).map(|it| block(it, it - 1)).collect();
+    [(1, Some(at(300))), (2, None)].map(|(byte, expected)| {
+        let (reader, reads) = (replica_with(&blocks).with_marks(marks), Cell::new(0));
+        let counted = || reads.replace(reads.get() + 1) < u64::MAX;
+        let search = Search::new(&reader, PaymentId::new(TimeMs::new(300), [byte; 10]), &counted);
+        let found = search.run(IdWindow { back_ms: 2_000, ahead_ms: 100 }, BlockHeight::new(last));
+        assert_eq!(found.unwrap(), expected);
+        // One is for the header before the window.
+        reads.get() - 1
+    })
+}
+
+/// A writer that starts at this height, and has done all that it can. Also returns what is left.
+fn write_id_times(
+    marks: &Arc<Marks>,
+    reader: Arc<BlockReader>,
+    last: u64,
+) -> (IdTimesWriter, Left) {
+    let mut writer = IdTimesWriter::new(Arc::clone(marks), reader);
+    writer.add(BlockHeight::new(last)).unwrap();
+    let left = std::iter::repeat_with(|| writer.step().unwrap()).find(|it| *it != Left::More);
+    (writer, left.unwrap())
+}
+
+#[test]
+fn after_a_restart_a_search_reads_only_blocks_with_its_time_or_without_stored_times() {
+    let directory = tempfile::tempdir().unwrap();
+    let marks = open(directory.path());
+    assert_eq!(search(&marks, 1_000), [1, 801]);
+    write_id_times(&marks, blocks(1..=1_000), 900);
+    assert_eq!(search(&marks, 1_000), [1, 101]);
+    marks.store.close();
+    write_id_times(&marks, blocks(901..=1_000), 1_000);
+    assert_eq!(search(&marks, 1_000), [1, 1]);
+    assert_eq!(marks.store.id_times_complete(blocks(1..1).chain()).unwrap(), LAST);
+}
+
+#[test]
+fn a_missing_block_delays_only_the_times_below_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let (marks, gapped) = (open(directory.path()), blocks((1..500).chain(501..=1_000)));
+    let complete = || marks.store.id_times_complete(gapped.chain()).unwrap().get();
+    let (mut writer, left) = write_id_times(&marks, Arc::clone(&gapped), 900);
+    assert_eq!(left, Left::Missing(BlockHeight::new(500)));
+    writer.add(LAST).unwrap();
+    assert_eq!([(); 2].map(|()| writer.step().unwrap()), [Left::More, left]);
+    assert_eq!((search(&marks, 1_000), complete()), ([1, 301], 0));
+
+    // A restart passes over the stored runs without their blocks.
+    assert_eq!(write_id_times(&marks, blocks(1..=500), 1_000).1, Left::Nothing);
+    assert_eq!((search(&marks, 1_000), complete()), ([1, 1], 1_000));
+}
+
+#[test]
+fn one_step_stores_all_times_in_memory_and_reads_older_blocks_too() {
+    let directory = tempfile::tempdir().unwrap();
+    let (marks, reader) = (open(directory.path()), blocks(1..=1_000));
+    let mut writer = IdTimesWriter::new(Arc::clone(&marks), Arc::clone(&reader));
+    writer.add(LAST).unwrap();
+    (1_001..=20_000).for_each(|it| reader.note_ids(BlockHeight::new(it), IdTimes::NONE));
+    writer.add(BlockHeight::new(20_000)).unwrap();
+    assert_eq!(writer.step().unwrap(), Left::Nothing);
+    assert_eq!(search(&marks, 1_000), [1, 1]);
 }
 
 #[test]
