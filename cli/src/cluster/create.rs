@@ -1,9 +1,9 @@
 //! Creates a local cluster: keys, certificates, genesis, topology, configuration. All files are
-//! written to a temporary directory, which is renamed at the end. So no incomplete cluster can
-//! exist.
+//! written to a temporary directory, and get their names at the end. So no incomplete cluster can
+//! start.
 
-use std::fs;
 use std::path::Path;
+use std::{fs, io};
 
 use anyhow::{Context, bail};
 use rand::RngExt as _;
@@ -33,26 +33,43 @@ const ASSETS: [&str; 3] = ["GBP", "EUR", "USD"];
 pub(super) const DATA: &str = "data";
 /// On a local cluster, people wait for their rows.
 const WAREHOUSE_COMMIT_MS: i64 = 2_000;
+const DRAFT_PREFIX: &str = ".tributary-new-";
 
 /// Creates the cluster in `root`, which must be empty or not exist.
 pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
-    if root.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+    let is_draft = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(DRAFT_PREFIX);
+    if root.read_dir().is_ok_and(|entries| !entries.flatten().all(|it| is_draft(&it))) {
         bail!("{} is not empty and holds no cluster", root.display());
     }
     let parent = root.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let parent = parent.unwrap_or(Path::new("."));
+    // An existing directory stays: it may be a mount point, or the shell's current one.
+    let exists = root.is_dir();
+    let parent = if exists { root } else { parent.unwrap_or(Path::new(".")) };
     fs::create_dir_all(parent).with_context(|| format!("cannot create {}", parent.display()))?;
     let draft = tempfile::Builder::new()
-        .prefix(".tributary-new-")
+        .prefix(DRAFT_PREFIX)
         .tempdir_in(parent)
         .with_context(|| format!("cannot create a directory in {}", parent.display()))?;
     write_all(&Layout::new(draft.path()), arguments)?;
-    if root.exists() {
-        fs::remove_dir(root).with_context(|| format!("cannot replace {}", root.display()))?;
-    }
-    let durable = tributary_files::sync_tree(draft.path());
-    let renamed = durable.and_then(|()| tributary_files::rename(&draft.keep(), root));
+    let renamed = tributary_files::sync_tree(draft.path()).and_then(|()| {
+        if exists {
+            move_all(draft.path(), root)
+        } else {
+            tributary_files::rename(&draft.keep(), root)
+        }
+    });
     renamed.with_context(|| format!("cannot create {}", root.display()))
+}
+
+/// The topology goes last, because it makes a directory a cluster. The CA's directory goes first, so
+/// that a second command fails before it has moved anything.
+fn move_all(draft: &Path, root: &Path) -> io::Result<()> {
+    let layout = Layout::new(draft);
+    let mut entries = fs::read_dir(draft)?.collect::<io::Result<Vec<_>>>()?;
+    entries.sort_by_key(|it| (it.path() == layout.topology(), it.path() != layout.ca()));
+    entries
+        .iter()
+        .try_for_each(|it| tributary_files::rename(&it.path(), &root.join(it.file_name())))
 }
 
 fn write_all(layout: &Layout, arguments: &UpArguments) -> anyhow::Result<()> {
@@ -270,4 +287,27 @@ fn client_config(
          [tls]\nca = \"ca/ca.pem\"\ncertificate = \"{up}{front_end}/certificate.pem\"\n\
          key = \"{up}{front_end}/key.pem\"\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
+    use clap::{Args as _, Command, FromArgMatches as _};
+
+    use super::*;
+
+    #[test]
+    fn an_empty_directory_is_filled_and_not_replaced() {
+        let matches = UpArguments::augment_args(Command::new("up")).get_matches_from(["up"]);
+        let arguments = UpArguments::from_arg_matches(&matches).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().join(".");
+        fs::create_dir(root.join(".tributary-new-interrupted")).unwrap();
+        let inode = root.metadata().unwrap().ino();
+        create(&root, &arguments).unwrap();
+        assert!(Layout::new(&root).topology().is_file() && Layout::new(&root).ca().is_dir());
+        assert_eq!(root.metadata().unwrap().ino(), inode);
+        assert!(create(&root, &arguments).unwrap_err().to_string().contains("not empty"));
+    }
 }
