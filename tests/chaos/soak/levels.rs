@@ -30,6 +30,8 @@ const BLOCK_BYTES: u64 = 950 + 30;
 const LOG_ENTRY_MEMORY: u64 = BLOCK_BYTES + 390;
 /// A reference, two metadata keys with their values, and an event, in PostgreSQL.
 const DATABASE_BYTES: u64 = 2 * (166 + 324 + 2 * 145 + 220);
+/// A continuous backup, while it merges files.
+const BACKUP_MEMORY: u64 = 220 * MIB;
 /// The median of the minutes' p99 may rise by half.
 const LATENCY_RISE_MAX: f64 = 1.5;
 
@@ -160,7 +162,9 @@ pub fn check(samples: &[Sample], answers: &[Answer], length: Duration) -> Vec<St
         // The memory into which a node reads its log is not reused for new entries.
         let entries = if was_restarted { log.1 } else { log.1.saturating_sub(log.0) };
         let Some(rise) = rise_max(name, resource, requests as u64, entries) else { continue };
-        let allowed = before + rise;
+        // A backup reaches its peak only now and then, with the largest merge.
+        let is_backup = resource == Resource::Memory && name == "backup";
+        let allowed = if is_backup { BACKUP_MEMORY } else { before } + rise;
         let unit = if resource == Resource::OpenFiles { 1 } else { MIB };
         let [from, to, limit] = [before, after, allowed].map(|value| value / unit);
         let line = format!("{resource:?} of {name}: from {from} to {to}, at most {limit}");
@@ -212,6 +216,20 @@ mod tests {
             violations(|minute| minute * 2, |minute| minute),
             ["OpenFiles of relay-1: from 78 to 118, at most 102", "p99: from 35.0ms to 55.0ms"]
         );
+    }
+
+    #[test]
+    fn a_backup_may_reach_its_size_at_any_time() {
+        let violations = |peak: u64| {
+            let sample = |minute| {
+                let (at, resource) = (Duration::from_mins(minute), Resource::Memory);
+                let value = if minute == 55 { peak } else { 60 } * MIB;
+                Sample { at, name: "backup".to_owned(), pid: 7, resource, value }
+            };
+            check(&Vec::from_iter((0..60).map(sample)), &[], Duration::from_hours(1))
+        };
+        assert_eq!(violations(220), [""; 0]);
+        assert_eq!(violations(240), ["Memory of backup: from 60 to 240, at most 236"]);
     }
 
     #[test]
