@@ -123,6 +123,8 @@ impl MarkedChain {
     fn step(&mut self) -> bool {
         let Some(last) = self.published.get().map(|it| it.status.height) else { return false };
         let (chain, now) = (self.reader.chain(), Instant::now());
+        // First, because only the last demand counts, and the marker's block is the older one.
+        let has_more_id_times = self.id_times_retry_at <= now && self.store_id_times(last, now);
         if self.retry_at.is_none_or(|at| at <= now) {
             self.retry_at = Some(now + RETRY_INTERVAL);
             match self.marker.step(last) {
@@ -144,7 +146,6 @@ impl MarkedChain {
                 }
             }
         }
-        let has_more_id_times = self.id_times_retry_at <= now && self.store_id_times(last, now);
         self.reader.release_recent();
         measure::unmarked_blocks(chain, last.get().saturating_sub(self.marked));
         has_more_id_times || self.retry_at.is_none() && self.marked < last.get()
