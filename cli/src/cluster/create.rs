@@ -38,8 +38,12 @@ const DRAFT_PREFIX: &str = ".tributary-new-";
 /// Creates the cluster in `root`, which must be empty or not exist.
 pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     let is_draft = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(DRAFT_PREFIX);
-    if root.read_dir().is_ok_and(|entries| !entries.flatten().all(|it| is_draft(&it))) {
-        bail!("{} is not empty and holds no cluster", root.display());
+    let (drafts, others): (Vec<_>, Vec<_>) =
+        root.read_dir().into_iter().flatten().flatten().partition(is_draft);
+    if !others.is_empty() {
+        let hint =
+            if drafts.is_empty() { "" } else { ": its creation was interrupted, so empty it" };
+        bail!("{} is not empty and holds no cluster{hint}", root.display());
     }
     let parent = root.parent().filter(|parent| !parent.as_os_str().is_empty());
     // An existing directory stays: it may be a mount point, or the shell's current one.
@@ -308,6 +312,7 @@ mod tests {
         create(&root, &arguments).unwrap();
         assert!(Layout::new(&root).topology().is_file() && Layout::new(&root).ca().is_dir());
         assert_eq!(root.metadata().unwrap().ino(), inode);
-        assert!(create(&root, &arguments).unwrap_err().to_string().contains("not empty"));
+        fs::remove_file(Layout::new(&root).topology()).unwrap();
+        assert!(create(&root, &arguments).unwrap_err().to_string().ends_with("so empty it"));
     }
 }
