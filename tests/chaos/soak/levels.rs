@@ -95,6 +95,7 @@ fn resident_bytes(pid: u32) -> Option<u64> {
 }
 
 /// `None` while the node is down or starts.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "indexes are whole")]
 fn log_entries(http: SocketAddr) -> Option<u64> {
     let sum = |name| metric(http, name, "").ok()?.into_iter().reduce(|sum, index| sum + index);
     let first = sum("tributary_raft_first_index")?;
