@@ -130,8 +130,7 @@ impl Cluster {
         self.signal(&supervisor, Signal::SIGSTOP)?;
         let replace = || {
             kill(pid, Signal::SIGKILL)?;
-            let threads = || fs::read_dir(format!("/proc/{pid}/task")).map_or(0, Iterator::count);
-            wait_until(|| threads() <= 1)?;
+            wait_until(|| tributary_testnet::has_ended(pid.as_raw()))?;
             fs::remove_dir_all(self.path(node).join("data"))?;
             let config = format!("cluster/{node}/config.toml");
             self.run(&["run", "shard-node", "--config", &config, "--create-data", "replacement"])

@@ -20,6 +20,7 @@ use tributary_testing::needs;
 use tributary_testnet::{Postgres, S3Server, faketime_library, shifted_clock};
 
 pub use self::program::program;
+use self::wait::retry;
 pub use self::wait::{POLL, eventually, wait_until};
 use self::watchdog::Watchdog;
 use crate::slots;
@@ -239,10 +240,11 @@ impl Cluster {
 
     /// Waits until every process says that it is ready.
     pub fn wait_ready(&self) {
-        wait_until("every process is ready", READY_WAIT, || {
+        retry("every process is ready", READY_WAIT, || {
             let status = self.status();
             let processes = status["processes"].as_array().expect("processes");
-            processes.iter().all(|process| process["ready"] == true)
+            let is_ready = processes.iter().all(|process| process["ready"] == true);
+            if is_ready { Ok(()) } else { Err(status.to_string()) }
         });
     }
 

@@ -13,12 +13,18 @@ const POLL_MAX: Duration = Duration::from_millis(500);
 /// Retries `read` until it returns a value.
 #[track_caller]
 pub fn eventually<T>(what: &str, limit: Duration, mut read: impl FnMut() -> Option<T>) -> T {
+    retry(what, limit, || read().ok_or_else(String::new))
+}
+
+/// Like [`eventually`], and a failure shows the last error.
+#[track_caller]
+pub fn retry<T>(what: &str, limit: Duration, mut read: impl FnMut() -> Result<T, String>) -> T {
     let start = Instant::now();
     loop {
-        if let Some(value) = read() {
-            return value;
+        match read() {
+            Ok(value) => return value,
+            Err(last) => assert!(start.elapsed() < limit, "{what}: not within {limit:?}\n{last}"),
         }
-        assert!(start.elapsed() < limit, "{what}: not within {limit:?}");
         std::thread::sleep((start.elapsed() / 8).clamp(POLL, POLL_MAX));
     }
 }

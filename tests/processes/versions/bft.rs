@@ -5,6 +5,7 @@ use std::process::Child;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use tributary_testnet::has_ended;
 
 use super::release::{FIRST, Programs, Release, SECOND};
 use super::shop::{self, Sdk};
@@ -46,11 +47,9 @@ fn released_routers_relays_and_front_ends_pay_read_and_prove_under_bft() {
 /// Runs a release in place of the first process of a role. `cluster down` finds it by its pid file.
 fn replace(cluster: &Cluster, role: &str, release: Release, programs: &Programs) -> Child {
     let (name, root) = (format!("{role}-1"), cluster.path().canonicalize().expect("a directory"));
-    let threads = format!("/proc/{}/task", cluster.pid(&name).expect("it runs"));
+    let pid = cluster.pid(&name).expect("it runs");
     cluster.signal(&name, Signal::SIGKILL);
-    wait_until("the process has ended", WAIT, || {
-        fs::read_dir(&threads).map_or(0, Iterator::count) <= 1
-    });
+    wait_until("the process has ended", WAIT, || has_ended(pid));
     let mut command = match release {
         FIRST => programs.command(role, &root, &[]),
         _ => programs.command("tributary", &root, &["run", role]),
