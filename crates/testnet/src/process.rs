@@ -18,7 +18,7 @@ mod tests {
 
     #[test]
     fn a_process_with_one_thread_has_ended_only_once_it_is_a_zombie() {
-        let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let mut child = Command::new("sh").stdin(Stdio::piped()).spawn().unwrap();
         let pid = i32::try_from(child.id()).unwrap();
         assert!(!has_ended(pid));
         child.kill().unwrap();
