@@ -7,6 +7,7 @@ use std::{fs, io};
 
 use anyhow::{Context, bail};
 use rand::RngExt as _;
+use tempfile::TempDir;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_client::{
     AssetId, ChainId, ChainKind, ChainSpec, Genesis, InstitutionId, Parameters, SigningKey,
@@ -56,24 +57,22 @@ pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
         .with_context(|| format!("cannot create a directory in {}", parent.display()))?;
     write_all(&Layout::new(draft.path()), arguments)?;
     let renamed = tributary_files::sync_tree(draft.path()).and_then(|()| {
-        if exists {
-            move_all(draft.path(), root)
-        } else {
-            tributary_files::rename(&draft.keep(), root)
-        }
+        if exists { move_all(draft, root) } else { tributary_files::rename(&draft.keep(), root) }
     });
     renamed.with_context(|| format!("cannot create {}", root.display()))
 }
 
 /// The topology goes last, because it makes a directory a cluster. The CA's directory goes first, so
-/// that a second command fails before it has moved anything.
-fn move_all(draft: &Path, root: &Path) -> io::Result<()> {
-    let layout = Layout::new(draft);
-    let mut entries = fs::read_dir(draft)?.collect::<io::Result<Vec<_>>>()?;
+/// that a second command fails before it has moved anything. After a later failure the draft stays, as
+/// the sign of an interrupted creation.
+fn move_all(mut draft: TempDir, root: &Path) -> io::Result<()> {
+    let layout = Layout::new(draft.path());
+    let mut entries = fs::read_dir(draft.path())?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(|it| (it.path() == layout.topology(), it.path() != layout.ca()));
     entries
         .iter()
         .try_for_each(|it| tributary_files::rename(&it.path(), &root.join(it.file_name())))
+        .inspect_err(|_| draft.disable_cleanup(!layout.ca().exists()))
 }
 
 fn write_all(layout: &Layout, arguments: &UpArguments) -> anyhow::Result<()> {
@@ -314,5 +313,19 @@ mod tests {
         assert_eq!(root.metadata().unwrap().ino(), inode);
         fs::remove_file(Layout::new(&root).topology()).unwrap();
         assert!(create(&root, &arguments).unwrap_err().to_string().ends_with("so empty it"));
+    }
+
+    #[test]
+    fn a_draft_stays_only_if_part_of_it_has_moved() {
+        for (obstacle, stays) in [("ca", false), ("keys", true)] {
+            let root = tempfile::tempdir().unwrap();
+            let draft = tempfile::tempdir_in(root.path()).unwrap();
+            let path = draft.path().to_owned();
+            for directory in [path.join("ca"), path.join("keys"), root.path().join(obstacle)] {
+                fs::create_dir_all(directory.join("inner")).unwrap();
+            }
+            assert!(move_all(draft, root.path()).is_err());
+            assert_eq!(path.exists(), stays, "{obstacle}");
+        }
     }
 }
