@@ -46,6 +46,7 @@ const OF_READS: &[(u16, &str)] = &[(410, "It was never executed, and never will 
 
 /// OpenAPI 3.1, as JSON.
 #[must_use]
+#[inline]
 pub fn openapi() -> String {
     let mut document = json!(routes::described().into_openapi());
     document["security"] = json!([{"apiKey": []}]);

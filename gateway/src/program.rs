@@ -80,12 +80,14 @@ enum Started {
 
 /// Runs the gateway of a configuration file until a signal stops it.
 #[must_use]
+#[inline]
 pub fn main_of(arguments: &ServiceArgs, pages: Pages) -> ExitCode {
     main(|| Ok(settings::load(arguments)?), pages, arguments.check, Started::AsService)
 }
 
 /// With `only_check`, it reads every file and ends.
 #[must_use]
+#[inline]
 pub fn main_with(settings: &GatewaySettings, pages: Pages, only_check: bool) -> ExitCode {
     main(|| Ok(settings.clone()), pages, only_check, Started::ByHand)
 }

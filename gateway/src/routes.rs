@@ -53,34 +53,22 @@ use crate::features::{clearing, iso20022, records};
 use crate::openapi::Head;
 use crate::problem::catalogue::Code;
 
+/// In the order of the OpenAPI file. Handlers that only `#[inline]` functions name are compiled unoptimized, with the
+/// command line. Name one that can run for each payment in a plain function.
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::with_openapi(Head::openapi())
-        .routes(routes!(payments::create_payment, lists::list_payments))
-        .routes(routes!(status::get_payment))
+        .merge(paying())
         .routes(routes!(status::get_payment_proof))
         .routes(routes!(status::get_payment_policies))
         .routes(routes!(status::get_payment_document))
         .routes(routes!(status::get_payment_document_proof))
         .routes(routes!(first_uses::get_idempotency_key))
         .merge(dry_runs::described())
-        .routes(routes!(refunds::create_refund))
-        .routes(routes!(status::list_refunds))
-        .routes(routes!(splits::create_split))
-        .routes(routes!(splits::get_split))
-        .routes(routes!(splits::refund_split))
-        .routes(routes!(transactions::create_transaction))
-        .routes(routes!(transactions::get_transaction))
-        .routes(routes!(transactions::reversals::create_reversal))
+        .merge(refunds_and_legs())
         .routes(routes!(credit::set_credit_line))
         .routes(routes!(credit::write_off_debt))
-        .routes(routes!(holds::create_hold, hold_lists::list_holds))
-        .routes(routes!(holds::get_hold))
-        .routes(routes!(holds::capture_hold))
-        .routes(routes!(holds::void_hold))
-        .routes(routes!(quotes::list_rates))
-        .routes(routes!(quotes::create_quote))
-        .routes(routes!(exchanges::create_exchange))
-        .routes(routes!(exchanges::get_exchange))
+        .merge(holds_and_exchanges())
         .merge(withdrawals::described())
         .merge(customers::described())
         .routes(routes!(signers::get_signers, signers::change_signers))
@@ -90,21 +78,65 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .merge(legal_orders::described())
         .merge(merchants::described())
         .merge(keys::described())
-        .routes(routes!(statements::get_statement))
-        .routes(routes!(statements::get_customer_statement))
-        .routes(routes!(statements::get_merchant_balance))
-        .routes(routes!(statements::get_customer_balance))
+        .merge(balances())
         .merge(erasures::described())
         .routes(routes!(records::routes::add_document, records::routes::list_records))
         .routes(routes!(records::routes::get_record))
         .routes(routes!(records::routes::get_record_proof))
         .routes(routes!(records::routes::confirm_document))
         .routes(routes!(records::routes::withdraw_document))
-        .routes(routes!(events::list_events))
+        .merge(event_feed())
         .merge(webhooks::described())
         .merge(clearing::routes::described())
         .merge(hits::described())
         .merge(alerts::described())
+        .merge(messages_and_registry())
+}
+
+fn paying() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(payments::create_payment, lists::list_payments))
+        .routes(routes!(status::get_payment))
+}
+
+fn refunds_and_legs() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(refunds::create_refund))
+        .routes(routes!(status::list_refunds))
+        .routes(routes!(splits::create_split))
+        .routes(routes!(splits::get_split))
+        .routes(routes!(splits::refund_split))
+        .routes(routes!(transactions::create_transaction))
+        .routes(routes!(transactions::get_transaction))
+        .routes(routes!(transactions::reversals::create_reversal))
+}
+
+fn holds_and_exchanges() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(holds::create_hold, hold_lists::list_holds))
+        .routes(routes!(holds::get_hold))
+        .routes(routes!(holds::capture_hold))
+        .routes(routes!(holds::void_hold))
+        .routes(routes!(quotes::list_rates))
+        .routes(routes!(quotes::create_quote))
+        .routes(routes!(exchanges::create_exchange))
+        .routes(routes!(exchanges::get_exchange))
+}
+
+fn balances() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(statements::get_statement))
+        .routes(routes!(statements::get_customer_statement))
+        .routes(routes!(statements::get_merchant_balance))
+        .routes(routes!(statements::get_customer_balance))
+}
+
+fn event_feed() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new().routes(routes!(events::list_events))
+}
+
+fn messages_and_registry() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
         .routes(routes!(messages::send_message))
         .routes(routes!(payees::check_payee))
         .merge(iso20022::routes::described())
@@ -121,6 +153,7 @@ pub struct Routes {
 }
 
 impl Routes {
+    #[inline]
     pub fn new(api: &Arc<Api>, pages: Router) -> Self {
         let all = TowerToHyperService::new(router(Arc::clone(api)).merge(pages));
         Self { api: Arc::clone(api), all }
@@ -146,6 +179,7 @@ pub fn is_payment<B>(request: &Request<B>) -> bool {
     request.method() == Method::POST && uri.path() == payments::PATH && uri.query().is_none()
 }
 
+#[inline]
 fn router(api: Arc<Api>) -> Router {
     Router::from(described())
         .merge(description::pages())

@@ -122,12 +122,12 @@ impl Gateway {
         let (stopping, _) = watch::channel(());
         let mut tasks = background_tasks(&self.api);
         for responder in self.responders {
-            tasks.spawn(responder.run(Arc::clone(&self.api)));
+            tasks.spawn(responder.run(Arc::clone(&self.api)).boxed());
         }
         // These end by themselves, once they have recorded their work and ended their leases.
         let mut finishing = JoinSet::new();
-        finishing.spawn(webhooks::run(Arc::clone(&self.api)));
-        finishing.spawn(crate::payments::index::run(Arc::clone(&self.api)));
+        finishing.spawn(webhooks::run(Arc::clone(&self.api)).boxed());
+        finishing.spawn(crate::payments::index::run(Arc::clone(&self.api)).boxed());
         loop {
             let next = async {
                 // No permit is held while waiting, so that taken permits equal open connections.
@@ -182,23 +182,22 @@ impl Gateway {
 
 /// Starts the tasks that requests rely on. They end when the set is dropped.
 fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
-    let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
-    tasks.spawn(async move { own.chains.run(&own.client).map(drop).await });
-    let own = Arc::clone(api);
-    tasks.spawn(async move { own.joiner.probe_distance(&own.client).await });
-    let own = Arc::clone(api);
-    tasks.spawn(async move { own.names.merchants.follow(&own.client).await });
-    tasks.spawn(clearing::watch::run(Arc::clone(api)).map(drop));
-    tasks.spawn(crate::features::compliance::policies::watch::run(Arc::clone(api)).map(drop));
-    tasks.spawn(crate::database::run(Arc::clone(api)));
-    tasks.spawn(crate::accounts::party_names::run(Arc::clone(api)));
-    tasks.spawn(crate::access::run(Arc::clone(api)));
-    tasks.spawn(crate::payments::texts::run(Arc::clone(api)));
-    tasks.spawn(crate::features::compliance::run(Arc::clone(api)));
-    tasks.spawn(crate::features::compliance::fetch::run(Arc::clone(api)));
-    tasks.spawn(screening::upkeep::run(Arc::clone(api)));
-    tasks.spawn(crate::features::iso20022::upkeep::run(Arc::clone(api)));
-    tasks
+    let [watching, probing, naming] = [api; 3].map(Arc::clone);
+    JoinSet::from_iter([
+        async move { watching.chains.run(&watching.client).map(drop).await }.boxed(),
+        async move { probing.joiner.probe_distance(&probing.client).await }.boxed(),
+        async move { naming.names.merchants.follow(&naming.client).await }.boxed(),
+        clearing::watch::run(Arc::clone(api)).map(drop).boxed(),
+        crate::features::compliance::policies::watch::run(Arc::clone(api)).map(drop).boxed(),
+        crate::database::run(Arc::clone(api)).boxed(),
+        crate::accounts::party_names::run(Arc::clone(api)).boxed(),
+        crate::access::run(Arc::clone(api)).boxed(),
+        crate::payments::texts::run(Arc::clone(api)).boxed(),
+        crate::features::compliance::run(Arc::clone(api)).boxed(),
+        crate::features::compliance::fetch::run(Arc::clone(api)).boxed(),
+        screening::upkeep::run(Arc::clone(api)).boxed(),
+        crate::features::iso20022::upkeep::run(Arc::clone(api)).boxed(),
+    ])
 }
 
 /// A gateway must not go on without one of its tasks, such as the one that learns of revoked keys.

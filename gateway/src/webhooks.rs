@@ -36,9 +36,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use tokio::sync::{Notify, Semaphore};
-use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 use tributary_database::Database;
+use tributary_service::runtime::spawn_blocking;
 
 use self::directory::Directory;
 pub use self::makers::{Summary, end_of_key, of_key};

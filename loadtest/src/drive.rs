@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use futures_util::future::LocalBoxFuture;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout_at};
@@ -47,27 +48,29 @@ pub struct RequestSource {
 ///
 /// # Errors
 /// If a task of the generator fails.
-pub async fn drive(
+pub fn drive<'a>(
     requests: RequestSource,
-    clients: &[Client],
+    clients: &'a [Client],
     signer: Option<Arc<SigningKey>>,
-    load: &Load,
+    load: &'a Load,
     begin: Instant,
-) -> Result<(LoadStats, Generator, PendingPayments)> {
-    let pending = Arc::default();
-    let sender = |client: Client| {
-        let client = if load.once { client.without_retries() } else { client };
-        Sender { client, signer: signer.clone(), begin, pending: Arc::clone(&pending) }
-    };
-    let senders = clients.iter().cycle().cloned().map(sender);
-    let busy_before = busy_seconds();
-    let (stats, blocked) = match load.schedule() {
-        Some(schedule) => send_on_schedule(requests, senders, load, schedule, begin).await?,
-        None => (send_in_parallel(requests, senders, load).await?, Duration::ZERO),
-    };
-    let busy_share = (busy_seconds() - busy_before) / begin.elapsed().as_secs_f64();
-    let generator = Generator::of(&stats, blocked, busy_share.min(1.0));
-    Ok((stats, generator, std::mem::take(&mut *lock(&pending))))
+) -> LocalBoxFuture<'a, Result<(LoadStats, Generator, PendingPayments)>> {
+    Box::pin(async move {
+        let pending = Arc::default();
+        let sender = |client: Client| {
+            let client = if load.once { client.without_retries() } else { client };
+            Sender { client, signer: signer.clone(), begin, pending: Arc::clone(&pending) }
+        };
+        let senders = clients.iter().cycle().cloned().map(sender);
+        let busy_before = busy_seconds();
+        let (stats, blocked) = match load.schedule() {
+            Some(schedule) => send_on_schedule(requests, senders, load, schedule, begin).await?,
+            None => (send_in_parallel(requests, senders, load).await?, Duration::ZERO),
+        };
+        let busy_share = (busy_seconds() - busy_before) / begin.elapsed().as_secs_f64();
+        let generator = Generator::of(&stats, blocked, busy_share.min(1.0));
+        Ok((stats, generator, std::mem::take(&mut *lock(&pending))))
+    })
 }
 
 /// How long the average network thread has been busy.

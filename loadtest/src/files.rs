@@ -12,6 +12,7 @@ use crate::result::LoadResult;
 
 const RESULT_BYTES_MAX: u64 = 1 << 30;
 
+#[inline]
 pub fn read_result(path: &Path) -> Result<LoadResult> {
     let name = path.display();
     let file = File::open(path).with_context(|| format!("cannot read {name}"))?;
@@ -22,6 +23,7 @@ pub fn read_result(path: &Path) -> Result<LoadResult> {
 }
 
 /// The measurement of a part, with the name of its file.
+#[inline]
 pub fn read_part(path: &Path) -> Result<(String, Measurement)> {
     let name = path.display().to_string();
     let part = read_result(path)?.measurement;
@@ -53,6 +55,7 @@ pub fn is_same(one: &Path, other: &Path) -> bool {
 }
 
 /// The samples of keys in a result.
+#[inline]
 pub fn read_keys(path: &Path) -> Result<Vec<KeySample>> {
     let samples = read_result(path)?.keys.map(|keys| keys.samples).unwrap_or_default();
     ensure!(

@@ -71,12 +71,14 @@ const EXIT_USAGE: u8 = 2;
 
 /// Runs the load and prints the results.
 #[must_use]
+#[inline]
 pub fn main_of(arguments: &Arguments) -> ExitCode {
     main_with(arguments, None)
 }
 
 /// As [`main_of`]. `advice` says what to do if no router answers.
 #[must_use]
+#[inline]
 pub fn main_with(arguments: &Arguments, advice: Option<&str>) -> ExitCode {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("warn"));
     tracing_subscriber::fmt()
@@ -104,6 +106,7 @@ fn progress(line: &str) {
     writeln!(io::stderr(), "{line}").ok();
 }
 
+#[inline]
 fn run(Arguments { cluster, load }: &Arguments) -> Result<ExitCode> {
     let options = &load.run;
     options.json.iter().chain(&options.report).try_for_each(|path| files::check_writable(path))?;
@@ -141,6 +144,7 @@ async fn measure(cluster: &Path, load: &Load) -> Result<Option<LoadResult>> {
     Ok(Some(LoadResult { measurement: load.run.part.map(|_| measurement), ..result }))
 }
 
+#[inline]
 fn merge_parts(options: &RunOptions) -> Result<LoadResult> {
     let parts = options.merge.iter().map(|path| files::read_part(path));
     let mut whole = merge::merge(parts.collect::<Result<_>>()?)?;
@@ -153,6 +157,7 @@ fn merge_parts(options: &RunOptions) -> Result<LoadResult> {
 }
 
 /// Prints the result and writes its files. If one of these fails, the others are still done.
+#[inline]
 fn publish(
     result: &LoadResult,
     comparison: Option<&Comparison>,

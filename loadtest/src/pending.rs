@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
 
 use anyhow::Result;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tributary_client::{ChainId, Client, PaymentId};
 
@@ -44,15 +45,21 @@ impl PendingPayments {
         }
     }
 
-    pub async fn wait(self, client: Client, load_begin: Instant) -> Result<PendingEnd> {
-        if self.count == 0 {
-            return Ok(PendingEnd::default());
-        }
-        let newest: Vec<_> = self.newest.into_values().flatten().collect();
-        client.wait_until_final(&newest).await?;
-        let seconds = load_begin.elapsed().as_secs_f64();
-        let outcomes = client.wait_until_final(&self.samples).await?;
-        let refused = outcomes.iter().filter(|it| !it.receipt.code.is_committed()).count();
-        Ok(PendingEnd { refused: (self.count * refused / outcomes.len()) as u64, seconds })
+    pub fn wait(
+        self,
+        client: Client,
+        load_begin: Instant,
+    ) -> BoxFuture<'static, Result<PendingEnd>> {
+        Box::pin(async move {
+            if self.count == 0 {
+                return Ok(PendingEnd::default());
+            }
+            let newest: Vec<_> = self.newest.into_values().flatten().collect();
+            client.wait_until_final(&newest).await?;
+            let seconds = load_begin.elapsed().as_secs_f64();
+            let outcomes = client.wait_until_final(&self.samples).await?;
+            let refused = outcomes.iter().filter(|it| !it.receipt.code.is_committed()).count();
+            Ok(PendingEnd { refused: (self.count * refused / outcomes.len()) as u64, seconds })
+        })
     }
 }

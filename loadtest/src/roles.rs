@@ -79,7 +79,7 @@ impl Source {
             Self::Topology(process) => status_of(process.clone()).await,
             Self::Gateway(http) => {
                 let (_, body) = http_get_within(*http, "status", ANSWER_WAIT).await?;
-                let status = serde_json::from_str::<ProcessStatus>(&body).ok();
+                let status = ProcessStatus::parse(body).await;
                 let status = status.filter(|it| it.role == "gateway");
                 status.ok_or_else(|| "that is not the `http` address of a gateway".to_owned())
             }

@@ -5,6 +5,7 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use futures_util::future::LocalBoxFuture;
 use tokio::task::JoinSet;
 use tributary_client::{
     AccountId, Action, Amount, AskError, AssetId, Client, FloatPolicy, ItemResult, NewUser,
@@ -28,33 +29,37 @@ const REFUND_FLOAT: Amount = Amount::new(1_000_000);
 ///
 /// # Errors
 /// If an operation or payment is refused or gets no answer.
-pub async fn open(clients: &[Client], load: &Load) -> Result<Parties> {
-    let begin = Instant::now();
-    let client = &clients[0];
-    let code = load.asset;
-    let entry = client.asset(code);
-    let asset = entry.with_context(|| format!("the cluster has no asset {code}"))?.id;
-    let is_placed = has_placement(client).await.context("reading the placement rules")?;
-    if load.setup == Setup::Done {
-        let names = existing_names(client, load).await.context("looking for the accounts")?;
-        return parties(client, load, asset, names, is_placed).await;
-    }
-    let parties = parties(client, load, asset, Names::Current, is_placed).await?;
-    let merchants = merchants_opening(client, load, asset)?;
-    announce(clients, &merchants, is_open).await.context("opening merchants")?;
-    if !is_placed {
-        let users = users_opening(client, load, asset)?;
-        operate(clients, &users, OutcomeCode::is_committed).await.context("opening accounts")?;
-    }
-    let floats = floats(&parties, load);
-    announce(clients, &floats, OutcomeCode::is_committed).await.context("setting floats")?;
-    fund(clients, &parties).await.context("giving opening money")?;
-    let (accounts, merchants) = (load.accounts, load.merchants);
-    let seconds = begin.elapsed().as_secs_f64();
-    progress(&format!(
-        "{accounts} accounts and {merchants} merchants are ready after {seconds:.1} s"
-    ));
-    Ok(parties)
+pub fn open<'a>(clients: &'a [Client], load: &'a Load) -> LocalBoxFuture<'a, Result<Parties>> {
+    Box::pin(async move {
+        let begin = Instant::now();
+        let client = &clients[0];
+        let code = load.asset;
+        let entry = client.asset(code);
+        let asset = entry.with_context(|| format!("the cluster has no asset {code}"))?.id;
+        let is_placed = has_placement(client).await.context("reading the placement rules")?;
+        if load.setup == Setup::Done {
+            let names = existing_names(client, load).await.context("looking for the accounts")?;
+            return parties(client, load, asset, names, is_placed).await;
+        }
+        let parties = parties(client, load, asset, Names::Current, is_placed).await?;
+        let merchants = merchants_opening(client, load, asset)?;
+        announce(clients, &merchants, is_open).await.context("opening merchants")?;
+        if !is_placed {
+            let users = users_opening(client, load, asset)?;
+            operate(clients, &users, OutcomeCode::is_committed)
+                .await
+                .context("opening accounts")?;
+        }
+        let floats = floats(&parties, load);
+        announce(clients, &floats, OutcomeCode::is_committed).await.context("setting floats")?;
+        fund(clients, &parties).await.context("giving opening money")?;
+        let (accounts, merchants) = (load.accounts, load.merchants);
+        let seconds = begin.elapsed().as_secs_f64();
+        progress(&format!(
+            "{accounts} accounts and {merchants} merchants are ready after {seconds:.1} s"
+        ));
+        Ok(parties)
+    })
 }
 
 /// The names under which an earlier run opened the last account and the last merchant.

@@ -27,10 +27,12 @@ const STOP_WAIT: Duration = Duration::from_secs(20);
 
 /// Runs an observer until a signal stops it.
 #[must_use]
+#[inline]
 pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
     exit("observer", run(arguments).map_err(|error| with_causes(error.as_ref())))
 }
 
+#[inline]
 fn run(arguments: &ServiceArgs) -> Result<()> {
     tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;

@@ -13,10 +13,12 @@ use crate::{LoadedConfig, Relay, RelayConfig, health};
 
 /// Runs a relay until a signal stops it.
 #[must_use]
+#[inline]
 pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
     exit("relay", run(arguments).map_err(|error| error.to_string()))
 }
 
+#[inline]
 fn run(arguments: &ServiceArgs) -> Result<(), Box<dyn std::error::Error>> {
     tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;

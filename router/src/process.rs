@@ -54,6 +54,22 @@ pub struct LoadedConfig<Key = SigningKey> {
     pub proofs: ProofSettings,
 }
 
+impl<Key: Into<keys::Signer>> LoadedConfig<Key> {
+    fn with_signer(self) -> LoadedConfig<keys::Signer> {
+        LoadedConfig {
+            institution: self.institution.map(|(institution, key)| (institution, key.into())),
+            credentials: self.credentials,
+            genesis: self.genesis,
+            topology: self.topology,
+            topology_file: self.topology_file,
+            listen: self.listen,
+            shortcuts: self.shortcuts,
+            limits: self.limits,
+            proofs: self.proofs,
+        }
+    }
+}
+
 /// Why a router does not start.
 #[derive(Debug, Error)]
 pub enum StartError {
@@ -100,6 +116,14 @@ impl Router {
         config: LoadedConfig<impl Into<keys::Signer>>,
         supervisor: &Supervisor,
     ) -> Result<Self, StartError> {
+        Self::start_with_signer(config.with_signer(), supervisor)
+    }
+
+    /// It is not generic, so it is optimized whoever calls it.
+    fn start_with_signer(
+        config: LoadedConfig<keys::Signer>,
+        supervisor: &Supervisor,
+    ) -> Result<Self, StartError> {
         let LoadedConfig { institution, credentials, genesis, topology, .. } = config;
         let LoadedConfig { listen, shortcuts, limits, topology_file, .. } = config;
         let identity = credentials.identity();
@@ -107,7 +131,7 @@ impl Router {
         let cluster = genesis.hash();
         let signer = match institution {
             Some((institution, key)) if role == Role::Router(institution) => {
-                let (key, device) = key.into().into_fields();
+                let (key, device) = key.into_fields();
                 Some(Arc::new(Signer { cluster, institution, key, device }))
             }
             Some((expected, _)) => return Err(StartError::OtherRole { expected, found }),

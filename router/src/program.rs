@@ -22,10 +22,12 @@ use crate::{LoadedConfig, Router, RouterSettings, metric};
 
 /// Runs a router until a signal stops it.
 #[must_use]
+#[inline]
 pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
     exit("router", run(arguments).map_err(|error| with_causes(error.as_ref())))
 }
 
+#[inline]
 fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
     tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;

@@ -91,6 +91,7 @@ impl Verifier {
     ///
     /// # Errors
     /// [`Refusal`] for the first check that fails.
+    #[inline]
     pub fn check<'a>(
         &mut self,
         proof: &'a Proof,

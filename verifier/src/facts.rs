@@ -14,6 +14,7 @@ use crate::proof::{Proof, needs_epochs};
 use crate::words::{self, iso};
 
 /// Appends them to `text`, because a second copy of a long record would cost memory.
+#[inline]
 pub fn write(
     text: &mut String,
     proof: &Proof,
@@ -45,6 +46,7 @@ pub fn order_of(proof: &OutcomeProof) -> Option<&SignedOrder> {
     }
 }
 
+#[inline]
 fn outcome(proof: &OutcomeProof) -> serde_json::Result<String> {
     let (subject, code) = (serde_json::to_string(&proof.subject)?, proof.receipt.code);
     let attempt = if is_remembered(code) { "" } else { ", this attempt at least" };

@@ -35,6 +35,7 @@ pub enum FileError {
 ///
 /// # Errors
 /// [`FileError`].
+#[inline]
 pub fn genesis(path: &Path) -> Result<Genesis, FileError> {
     let genesis: Genesis = parse(path, open(path)?, "genesis", io::sink())?;
     genesis.validate().map_err(|error| malformed(path, "genesis", &error))?;
@@ -45,6 +46,7 @@ pub fn genesis(path: &Path) -> Result<Genesis, FileError> {
 ///
 /// # Errors
 /// [`FileError`].
+#[inline]
 pub fn proof(path: &Path) -> Result<Proof, FileError> {
     proof_from(path, open(path)?)
 }
@@ -68,6 +70,7 @@ pub fn proof_from(path: &Path, source: impl Read) -> Result<Proof, FileError> {
 ///
 /// # Errors
 /// [`FileError`].
+#[inline]
 pub fn epochs(path: &Path) -> Result<EpochsProof, FileError> {
     parse(path, open(path)?, "record of epochs", io::sink())
 }
@@ -76,6 +79,7 @@ pub fn epochs(path: &Path) -> Result<EpochsProof, FileError> {
 ///
 /// # Errors
 /// [`FileError`].
+#[inline]
 pub fn state(path: &Path) -> Result<Option<State>, FileError> {
     match File::open(path) {
         Ok(file) => parse(path, file, "state of a verifier", io::sink()).map(Some),

@@ -47,6 +47,7 @@ use tributary_ledger::Genesis;
 use tributary_replica::store::StorageFault;
 use tributary_service::args::quoted_path;
 use tributary_service::data_dir::{self, DataDirError};
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::{
@@ -241,7 +242,7 @@ impl Running {
         let Self { shared, endpoint, listener, histories } = self;
         listener.shutdown().await;
         shared.stop.stop();
-        if !matches!(tokio::task::spawn_blocking(|| histories.join()).await, Ok(Ok(()))) {
+        if !matches!(spawn_blocking(|| histories.join()).await, Ok(Ok(()))) {
             tracing::error!("a thread panicked outside of its supervision");
         }
         endpoint.close().await;

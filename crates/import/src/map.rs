@@ -104,6 +104,7 @@ impl Default for Map {
 
 impl Map {
     /// A built-in map by its name, or else a file.
+    #[inline]
     pub fn load(name: &Path) -> Result<Self> {
         if let Some(text) = name.to_str().and_then(built_in) {
             return Self::parse(text);
@@ -118,6 +119,7 @@ impl Map {
         Self::parse(&text).with_context(|| format!("the map {shown}"))
     }
 
+    #[inline]
     pub fn parse(text: &str) -> Result<Self> {
         let mut map: Self = toml::from_str(text)?;
         ensure!(map.amount.is_set() != map.amount_minor.is_set(), "give amount or amount_minor");

@@ -34,7 +34,7 @@ use crate::view::{
 };
 
 /// The state of one chain and the rules that change it.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub struct Ledger {
     pub(crate) core: Core,
     pub(crate) chain_state: ChainState,
@@ -43,6 +43,19 @@ pub struct Ledger {
     /// The parts of the state root, as of the last commit.
     pub(crate) parts: StateParts,
     pub(crate) spare_buffer: SpareBuffer,
+}
+
+/// A derived `clone` is inline, so each crate that calls it would compile the copying of all tables again.
+impl Clone for Ledger {
+    fn clone(&self) -> Self {
+        Self {
+            core: self.core.clone(),
+            chain_state: self.chain_state.clone(),
+            header: self.header.clone(),
+            parts: self.parts,
+            spare_buffer: self.spare_buffer.clone(),
+        }
+    }
 }
 
 /// The part of the state that only one kind of chain has.

@@ -274,6 +274,7 @@ impl StateProof {
     ///
     /// # Errors
     /// [`ProofError::Json`] or [`ProofError::NotCanonical`].
+    #[inline]
     pub fn from_json(text: &str) -> Result<Self, ProofError> {
         read_canonical(text)
     }
@@ -282,6 +283,7 @@ impl StateProof {
     ///
     /// # Errors
     /// [`ProofError::Json`] if the proof cannot be a ledger's.
+    #[inline]
     pub fn to_json(&self) -> Result<String, ProofError> {
         write_canonical(self)
     }
@@ -351,6 +353,7 @@ impl OutcomeProof {
     ///
     /// # Errors
     /// [`ProofError::Json`] or [`ProofError::NotCanonical`].
+    #[inline]
     pub fn from_json(text: &str) -> Result<Self, ProofError> {
         read_canonical(text)
     }
@@ -360,6 +363,7 @@ impl OutcomeProof {
     /// # Errors
     /// [`ProofError::Json`] if the proof cannot be a ledger's: a malformed payment record has no
     /// fields.
+    #[inline]
     pub fn to_json(&self) -> Result<String, ProofError> {
         write_canonical(self)
     }

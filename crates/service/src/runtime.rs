@@ -1,10 +1,12 @@
-//! The tokio runtime for a process's network.
+//! The tokio runtime for a process's network, and its threads for work that blocks.
 
+use std::any::Any;
 use std::env;
 use std::num::NonZero;
 use std::thread::available_parallelism;
 
 use tokio::runtime::Builder;
+use tokio::task::JoinError;
 
 /// Cores for each network thread. Chains, the log and the archive have their own threads, and a
 /// machine often runs several processes. More network threads would only wake each other.
@@ -23,4 +25,13 @@ pub fn builder() -> Builder {
         builder.worker_threads((cores / CORES_PER_THREAD).max(1));
     }
     builder
+}
+
+/// As tokio's function, which compiles a whole task for each closure. Here all share one type.
+pub fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> impl Future<Output = Result<T, JoinError>> {
+    let work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send> = Box::new(|| Box::new(work()));
+    let task = tokio::task::spawn_blocking(work);
+    async { Ok(*task.await?.downcast().expect("the closure has boxed a `T`")) }
 }

@@ -88,6 +88,17 @@ pub struct ProcessStatus {
     pub limits: Vec<LimitUse>,
 }
 
+impl ProcessStatus {
+    /// `None` if the text is no status. Another thread parses it, so that no other task waits.
+    pub async fn parse(json: String) -> Option<Self> {
+        crate::runtime::spawn_blocking(move || Self::from_json(&json)).await.ok()?
+    }
+
+    fn from_json(json: &str) -> Option<Self> {
+        serde_json::from_slice(json.as_bytes()).ok()
+    }
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ObserverStatus {

@@ -317,7 +317,6 @@ macro_rules! canonical {
 macro_rules! canonical_enum {
     ($name:ident, $what:literal, { $($tag:literal => $variant:ident($type:ty)),+ $(,)? }) => {
         impl $crate::codec::Encode for $name {
-            #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 match self {
                     $( Self::$variant(value) => {
@@ -336,7 +335,6 @@ macro_rules! canonical_enum {
         }
         impl $crate::codec::Decode for $name {
             const BYTES_MIN: usize = 1;
-            #[inline]
             fn decode(
                 reader: &mut $crate::codec::Reader<'_>,
             ) -> Result<Self, $crate::codec::DecodeError> {

@@ -5,8 +5,8 @@ use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Instant;
 
 use axum::http::HeaderMap;
-use tokio::task::spawn_blocking;
 use tributary_client::{TimeMs, wall_clock};
+use tributary_service::runtime::spawn_blocking;
 
 use super::snapshot::{Keys, Snapshot};
 use crate::access::api_keys::{ApiKey, UsedKey, id_in};

@@ -30,14 +30,19 @@ use crate::server::input::{JsonBody, Nothing, OptionalBody, Parsed, Query, Segme
 
 const CLASS: AccountClass = AccountClass::User;
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
-    OpenApiRouter::new()
-        .routes(routes!(create_customer, list_customers))
-        .routes(routes!(get_customer, update_customer))
+    opening_and_reading()
         .routes(routes!(erase_customer))
         .routes(routes!(freeze_customer))
         .routes(routes!(unfreeze_customer))
         .routes(routes!(close_customer))
+}
+
+fn opening_and_reading() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(create_customer, list_customers))
+        .routes(routes!(get_customer, update_customer))
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -45,6 +45,7 @@ pub async fn get_problem(Segment(code): Segment<String>) -> Result<Json<ProblemT
     found.map(Json).ok_or_else(|| Code::NotFound.because("/v1/problems lists all codes"))
 }
 
+#[inline]
 pub fn pages() -> Router<Arc<Api>> {
     FILES.into_iter().fold(Router::new(), |router, (path, media_type, text)| {
         let headers =

@@ -16,6 +16,7 @@ use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::server::input::{Nothing, Query, Segment};
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(erase_payment_texts))

@@ -108,6 +108,7 @@ pub struct Revocation {
     end_webhooks: Option<bool>,
 }
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(create_merchant_key, list_merchant_keys))

@@ -33,6 +33,7 @@ use crate::server::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
 
 const CLASS: AccountClass = AccountClass::Hf;
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(create_merchant, list_merchants))

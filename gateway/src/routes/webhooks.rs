@@ -66,6 +66,7 @@ pub struct WebhookQuery {
     created_by: Option<String>,
 }
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(create::create_webhook, list_webhooks))

@@ -35,6 +35,7 @@ use crate::server::input::{
 
 const ONE_ACCOUNT: &str = "give either `customer` or `merchant`";
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(create_withdrawal, list_withdrawals))

@@ -13,6 +13,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, crypto};
 use tributary_client::TimeMs;
 use tributary_reports::times::iso;
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::with_causes;
 
 use crate::limits::HTTPS_READ_INTERVAL;
@@ -54,7 +55,7 @@ impl Tls {
                 logged = None;
             }
             let tls = Arc::clone(&self);
-            let renewed = async { tokio::task::spawn_blocking(move || tls.renew()).await? };
+            let renewed = async { spawn_blocking(move || tls.renew()).await? };
             let error = renewed.await.err().map(|error| with_causes(error.as_ref()));
             if let Some(text) = error.as_ref().filter(|_| error != logged) {
                 tracing::error!("{text}: the HTTPS certificate from before stays in use");

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use tokio::task::spawn_blocking;
 use tributary_database::Database;
 use tributary_database::webhooks::{WebhookCopy, WebhookRow};
+use tributary_service::runtime::spawn_blocking;
 
 use super::directory::Directory;
 use super::model::Stored;

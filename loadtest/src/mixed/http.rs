@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result, ensure};
+use futures_util::future::BoxFuture;
 use futures_util::future::try_join_all;
 use hyper::body::Body as _;
 use hyper::client::conn::http1::{self, SendRequest};
@@ -114,8 +115,7 @@ impl Http {
     async fn connection(&self) -> Result<Connection> {
         loop {
             let Some(mut connection) = lock(&self.idle).pop() else {
-                // Boxed, so that not every request carries the state of a TLS handshake.
-                return Box::pin(self.connect()).await.context("connecting");
+                return self.connect().await.context("connecting");
             };
             if connection.ready().await.is_ok() {
                 return Ok(connection);
@@ -123,15 +123,19 @@ impl Http {
         }
     }
 
-    async fn connect(&self) -> Result<Connection> {
-        let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
-        let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let stream = TcpStream::connect((host, port)).await?;
-        stream.set_nodelay(true)?;
-        match &self.tls {
-            Some(tls) => start(tls.connect(host.to_owned().try_into()?, stream).await?).await,
-            None => start(stream).await,
-        }
+    /// Boxed, so that not every request carries the state of a TLS handshake, and so that the connection's task is
+    /// optimized whoever opens it.
+    fn connect(&self) -> BoxFuture<'_, Result<Connection>> {
+        Box::pin(async move {
+            let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
+            let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
+            let stream = TcpStream::connect((host, port)).await?;
+            stream.set_nodelay(true)?;
+            match &self.tls {
+                Some(tls) => start(tls.connect(host.to_owned().try_into()?, stream).await?).await,
+                None => start(stream).await,
+            }
+        })
     }
 }
 

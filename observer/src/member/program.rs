@@ -49,6 +49,7 @@ pub(super) struct Waiter {
 }
 
 /// Runs until a signal comes. With `only_check` it only checks the settings.
+#[inline]
 pub(crate) fn run(
     config: &ObserverConfig,
     (institution, credentials): (InstitutionId, Credentials),

@@ -159,7 +159,7 @@ async fn examine_router(layout: &Layout, settings: &RouterSettings) -> Result<So
     };
     // A router that does not answer is reported by its probe.
     let Ok((_, status)) = http_get(http, "status").await else { return Ok(http) };
-    let running = serde_json::from_str::<ProcessStatus>(&status).ok().and_then(|it| it.signer);
+    let running = ProcessStatus::parse(status).await.and_then(|it| it.signer);
     // The file has the key of the next start. Until then the router may run with another one.
     let key = keys::public_key(file)?;
     let configured = SignerStatus { institution, key, is_registered: None };

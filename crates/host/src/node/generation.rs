@@ -17,11 +17,12 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
-use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 use tributary_service::Supervisor;
 use tributary_service::data_dir::{self, DataDirError};
 use tributary_service::keys;
+use tributary_service::runtime::spawn_blocking;
 use tributary_transport::{PeerLink, RequestError};
 use tributary_types::{Domain, Hash, TimeMs};
 use tributary_wire::node::{Generation, NodeReply, NodeRequest};

@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tributary_service::Topology;
+use tributary_service::runtime::spawn_blocking;
 use tributary_transport::PeerLink;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
@@ -148,7 +149,7 @@ impl PeerNetwork {
     ) {
         let link = self.links.borrow().as_ref().and_then(|links| links.get(&to)).cloned();
         self.runtime.spawn(async move {
-            let sent = match (link, tokio::task::spawn_blocking(encode).await) {
+            let sent = match (link, spawn_blocking(encode).await) {
                 (Some(link), Ok(frame)) => link.send_large(Bytes::from(frame)).await.is_ok(),
                 _ => false,
             };

@@ -31,6 +31,7 @@ pub struct NodeArgs {
 /// The main function of a program that only hosts replicas. `program` has its name and says what it
 /// does.
 #[must_use]
+#[inline]
 pub fn main_of_program(role: NodeRole, program: Command) -> ExitCode {
     let arguments = NodeArgs::augment_args(Command::default());
     let program = program.version(env!("CARGO_PKG_VERSION")).args(arguments.get_arguments());
@@ -43,6 +44,7 @@ pub fn main_of_program(role: NodeRole, program: Command) -> ExitCode {
 /// Runs such a program until it ends. The topology must give the node this role. The exit status is
 /// 0 after an orderly stop; else one sentence goes to standard error.
 #[must_use]
+#[inline]
 pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
     let name = role.to_string();
     let sentence = |error: Box<dyn std::error::Error>| match error.downcast_ref::<StartError>() {
@@ -64,6 +66,7 @@ fn replacement_command(role: &str, ServiceArgs { config, set, .. }: &ServiceArgs
     command
 }
 
+#[inline]
 fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::Error>> {
     tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;

@@ -5,11 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::proof::TrustProofParts;
 use tributary_ledger::{ChainKind, Ledger};
+use tributary_service::runtime::spawn_blocking;
 use tributary_transport::trust::Anchor;
 use tributary_transport::{RefusalLog, Trust};
 use tributary_types::ChainId;

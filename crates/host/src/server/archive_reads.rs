@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 use tributary_replica::store::StorageFault;
+use tributary_service::runtime::spawn_blocking;
 use tributary_types::BlockHeight;
 use tributary_wire::node::NodeError;
 
@@ -169,7 +170,7 @@ impl Lane {
         let thread = Arc::clone(&self.threads).acquire_owned().await;
         let cancel_on_drop = CancelOnDrop(Wanted::default());
         let wanted = cancel_on_drop.0.clone();
-        let result = tokio::task::spawn_blocking(move || {
+        let result = spawn_blocking(move || {
             let result = downloads.during(|| read(&wanted));
             drop((permit, thread));
             result

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tributary_chain::epoch::Epochs;
 use tributary_ledger::proof::ProofVersion;
 use tributary_ledger::sealed::SealedInfo;
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::topology::ReplicaPlace;
 use tributary_transport::{Identity, Role};
 use tributary_types::{BlockHeight, ChainId, Hash};
@@ -87,7 +88,7 @@ impl Server {
 
     pub(super) async fn forget_backup(&self, auditor: &Identity) -> Result<NodeReply, NodeError> {
         let (backups, name) = (Arc::clone(&self.backups), auditor.name.clone());
-        let saved = tokio::task::spawn_blocking(move || backups.forget(&name)).await;
+        let saved = spawn_blocking(move || backups.forget(&name)).await;
         let saved = saved.unwrap_or_else(|error| Err(error.into()));
         saved.map(|()| NodeReply::BackedUp).map_err(|it| NodeError::Unavailable(it.to_string()))
     }
@@ -95,7 +96,7 @@ impl Server {
     pub(super) fn record_backup(&self, auditor: &Identity) {
         if self.backups.record(&auditor.name, tributary_service::wall_clock()) {
             let backups = Arc::clone(&self.backups);
-            tokio::task::spawn_blocking(move || backups.save());
+            drop(spawn_blocking(move || backups.save()));
         }
     }
 

@@ -54,12 +54,14 @@ impl EvidenceProof {
     ///
     /// # Errors
     /// [`ProofError::Json`].
+    #[inline]
     pub fn to_json(&self) -> Result<String, ProofError> {
         write_canonical(self)
     }
 
     /// # Errors
     /// [`ProofError`] unless the text is exactly what [`EvidenceProof::to_json`] writes.
+    #[inline]
     pub fn from_json(text: &str) -> Result<Self, ProofError> {
         read_canonical(text)
     }

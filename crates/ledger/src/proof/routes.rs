@@ -114,6 +114,7 @@ impl RoutesProof {
     ///
     /// # Errors
     /// [`ProofError::Json`] or [`ProofError::NotCanonical`].
+    #[inline]
     pub fn from_json(text: &str) -> Result<Self, ProofError> {
         read_canonical(text)
     }
@@ -122,6 +123,7 @@ impl RoutesProof {
     ///
     /// # Errors
     /// [`ProofError::Json`] if the proof cannot be a ledger's.
+    #[inline]
     pub fn to_json(&self) -> Result<String, ProofError> {
         write_canonical(self)
     }

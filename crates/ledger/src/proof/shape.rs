@@ -85,12 +85,14 @@ impl ShapeProof {
     ///
     /// # Errors
     /// [`ProofError::Json`] or [`ProofError::NotCanonical`].
+    #[inline]
     pub fn from_json(text: &str) -> Result<Self, ProofError> {
         read_canonical(text)
     }
 
     /// # Errors
     /// [`ProofError::Json`] if the proof cannot be a ledger's.
+    #[inline]
     pub fn to_json(&self) -> Result<String, ProofError> {
         write_canonical(self)
     }

@@ -7,6 +7,7 @@ use futures_util::future::{BoxFuture, join_all};
 use serde::Deserialize;
 use tokio::sync::oneshot;
 use tributary_client::{Client, wall_clock};
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::status::ProcessStatus;
 use tributary_service::{Topology, UNRESOLVED};
 
@@ -80,14 +81,14 @@ async fn ask(process: Process) -> Result<Answer, String> {
     }
     let (began, before) = (Instant::now(), wall_clock().get());
     let (code, body) = http_get_within(process.http, "status", ANSWER_WAIT).await?;
-    let strange = |_| "what answers there is no process of Tributary".to_owned();
+    let strange = "what answers there is no process of Tributary";
     if code == 404 {
         let left = ANSWER_WAIT.saturating_sub(began.elapsed());
         let (_, body) = http_get_within(process.http, "readyz", left).await?;
-        let readiness: Readiness = serde_json::from_str(&body).map_err(strange)?;
+        let readiness: Readiness = serde_json::from_str(&body).map_err(|_| strange)?;
         return Ok(Answer::Readiness(readiness.reasons));
     }
-    let status: ProcessStatus = serde_json::from_str(&body).map_err(strange)?;
+    let status = ProcessStatus::parse(body).await.ok_or(strange)?;
     if status.name != process.name {
         return Err(format!("another process answers there, {:?}", status.name));
     }
@@ -102,7 +103,7 @@ pub async fn http_get_within(
     page: &'static str,
     limit: Duration,
 ) -> Result<(u16, String), String> {
-    let request = tokio::task::spawn_blocking(move || {
+    let request = spawn_blocking(move || {
         let agent: ureq::Agent = ureq::Agent::config_builder()
             .timeout_global(Some(limit))
             .proxy(None)

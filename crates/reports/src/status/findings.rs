@@ -37,6 +37,7 @@ const OWN_FINDINGS_MAX: usize = 16;
 pub const TOO_SLOW: &str = "no answer in time";
 
 /// Errors come first.
+#[inline]
 pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     let mut findings: Vec<_> = view
         .chains

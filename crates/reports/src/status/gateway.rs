@@ -40,8 +40,9 @@ fn of_database(metrics: &str) -> Option<Finding> {
 async fn of_status(http: SocketAddr) -> Vec<Finding> {
     let warning = |text| Finding::warning("state gateway", text);
     let status = match http_get_within(http, "status", ANSWER_WAIT).await {
-        Ok((_, body)) => serde_json::from_str::<ProcessStatus>(&body)
-            .map_err(|_| "what answers there tells no status".to_owned()),
+        Ok((_, body)) => ProcessStatus::parse(body)
+            .await
+            .ok_or_else(|| "what answers there tells no status".to_owned()),
         Err(reason) => Err(reason),
     };
     let status = match status {

@@ -98,6 +98,7 @@ pub struct ReplicaView {
 }
 
 impl ClusterView {
+    #[inline]
     pub(super) fn of(topology: &Topology, answers: Answers) -> Self {
         let mut processes: Vec<_> = answers.processes.into_iter().map(ProcessView::of).collect();
         let (cancelled, live): (Vec<ChainId>, Vec<ChainId>) =
@@ -275,6 +276,7 @@ impl ProcessView {
 }
 
 impl ChainView {
+    #[inline]
     fn of(
         chain: ChainId,
         topology: &Topology,

@@ -22,6 +22,7 @@ use tributary_database::names::{
     erasure_mark, is_derived,
 };
 use tributary_database::{Database, Result};
+use tributary_service::runtime::spawn_blocking;
 
 use crate::compat::old_files;
 use crate::compat::old_files::OldFiles;
@@ -285,5 +286,5 @@ const FILES_KEEP: &str = "it is erased in the database, but not in the old files
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+    spawn_blocking(work).await.map_err(io::Error::other)?
 }

@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use tributary_client::wall_clock;
 use tributary_database::Database;
 use tributary_database::access::KeyRow;
+use tributary_service::runtime::spawn_blocking;
 
 use super::files::{KeyFiles, Listing};
 use super::{ApiKey, id_of};
@@ -173,7 +174,7 @@ impl KeyStore {
         work: impl FnOnce(&KeyFiles) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let files = self.files.clone();
-        tokio::task::spawn_blocking(move || work(&files)).await?
+        spawn_blocking(move || work(&files)).await?
     }
 
     fn unless_files_suffice<T: Default>(&self, result: Result<T>) -> Result<T> {

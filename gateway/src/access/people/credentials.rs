@@ -8,6 +8,7 @@ use argon2::password_hash::{PasswordHasher as _, PasswordVerifier};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use totp_rs::{Builder, Secret};
 use tributary_client::TimeMs;
+use tributary_service::runtime::spawn_blocking;
 
 use crate::problem::Problem;
 use crate::problem::catalogue::Code;
@@ -83,7 +84,7 @@ impl Turn {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
         let turn = Arc::clone(&self.0);
-        Ok(tokio::task::spawn_blocking(move || (work(), turn)).await.map_err(failed)?.0)
+        Ok(spawn_blocking(move || (work(), turn)).await.map_err(failed)?.0)
     }
 }
 

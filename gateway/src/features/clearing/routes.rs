@@ -27,6 +27,7 @@ struct ClearingProofFile {
     clearing: ClearingProof,
 }
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(schemes::list_schemes))

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use tokio::task::spawn_blocking;
 use tributary_alerts::Inbox;
 use tributary_client::Access;
 use tributary_database::Database;
 use tributary_database::alerts::NewAlert;
 use tributary_objects::{Location, ObjectStore};
+use tributary_service::runtime::spawn_blocking;
 use tributary_types::Hash;
 
 use crate::api::Api;

@@ -31,7 +31,7 @@ pub struct Responder {
 
 impl Responder {
     /// Those that the settings ask for.
-    pub async fn all(api: &Api) -> Vec<Self> {
+    pub fn all(api: &Api) -> BoxFuture<'_, Vec<Self>> {
         // An institution that asks for approvals, or answers checks itself, has its own subscriber.
         let approves = api.screens()
             && api.iso20022.is_some()
@@ -51,7 +51,7 @@ impl Responder {
                 answer,
             })
         });
-        join_all(Vec::from_iter(subscribed)).await
+        Box::pin(join_all(Vec::from_iter(subscribed)))
     }
 
     /// It never returns.

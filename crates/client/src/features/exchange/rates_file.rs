@@ -88,6 +88,7 @@ impl DayRates {
     ///
     /// # Errors
     /// [`RatesFileError`].
+    #[inline]
     pub fn select(file: &[u8], day: Option<TimeMs>) -> Result<Self, RatesFileError> {
         Ok(SelectedRates::read(file, day)?.current)
     }
@@ -96,6 +97,7 @@ impl DayRates {
     ///
     /// # Errors
     /// [`RatesFileError`], also for each line that is wrong.
+    #[inline]
     pub fn all(
         file: &[u8],
     ) -> Result<impl Iterator<Item = Result<Self, RatesFileError>>, RatesFileError> {
@@ -126,6 +128,7 @@ impl SelectedRates {
     ///
     /// # Errors
     /// [`RatesFileError`].
+    #[inline]
     pub fn read(file: &[u8], day: Option<TimeMs>) -> Result<Self, RatesFileError> {
         let (mut newest, mut earlier) = (None::<(DayRates, bool)>, BTreeMap::new());
         for read in Days::new(file)? {
@@ -165,6 +168,7 @@ struct Days<'a> {
 }
 
 impl<'a> Days<'a> {
+    #[inline]
     fn new(file: &'a [u8]) -> Result<Self, RatesFileError> {
         if file.len() > RATES_FILE_BYTES_MAX {
             return Err(RatesFileError::TooLarge);
@@ -263,6 +267,7 @@ impl Iterator for Days<'_> {
     }
 }
 
+#[inline]
 fn unpack(zip: &[u8]) -> Result<Vec<u8>, RatesFileError> {
     let (mut bytes, mut count) = (Vec::new(), 0);
     let read = archive::for_each_file::<io::Error>(zip, RATES_FILE_BYTES_MAX as u64, |_, file| {

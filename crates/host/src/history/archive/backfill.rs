@@ -26,10 +26,10 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tributary_chain::Header;
 use tributary_replica::store::StorageFault;
+use tributary_service::runtime::spawn_blocking;
 use tributary_types::{BlockHeight, Hash, TimeMs};
 use tributary_wire::node::{ArchivedBlock, BLOCKS_PER_REPLY_MAX};
 

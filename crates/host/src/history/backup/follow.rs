@@ -113,6 +113,7 @@ struct CheckpointState {
 ///
 /// # Errors
 /// [`BackupError`] if the backup is of another key or cluster, or its directory is in use.
+#[inline]
 pub fn follow(
     backup: Backup,
     genesis: Genesis,

@@ -313,10 +313,14 @@ async fn tell(link: PeerLink, request: NodeRequest) {
                 // It has not executed that block yet.
                 Ok(Some(NodeReply::Error(NodeError::Unavailable(_)))) => sleep(ROUND_PAUSE).await,
                 other => {
-                    return tracing::debug!(
-                        "{} takes no height of a backup: {other:?}",
-                        link.name()
-                    );
+                    let reason = match other {
+                        Ok(Some(NodeReply::Error(error))) => error.to_string(),
+                        Ok(Some(_)) => WRONG_KIND.to_owned(),
+                        Ok(None) => TOO_OLD.to_owned(),
+                        Err(reason) => reason,
+                    };
+                    let node = link.name();
+                    return tracing::debug!("{node} takes no height of a backup: {reason}");
                 }
             }
         }

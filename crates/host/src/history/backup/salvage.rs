@@ -33,6 +33,7 @@ const ATTEMPTS: usize = 3;
 ///
 /// # Errors
 /// [`BackupError`]. The backup is then as it was.
+#[inline]
 pub fn salvage(
     backup: &Backup,
     genesis: &Genesis,
@@ -66,6 +67,7 @@ pub fn salvage(
 ///
 /// # Errors
 /// [`BackupError::System`].
+#[inline]
 pub fn topology_of_survivors(
     genesis: &Genesis,
     topology: &Topology,

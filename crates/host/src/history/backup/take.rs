@@ -98,6 +98,7 @@ pub fn take(
 ///
 /// # Errors
 /// [`BackupError::Unavailable`] if none of them answers.
+#[inline]
 pub fn newer_topology(
     genesis: &Genesis,
     topology: &Topology,
@@ -112,6 +113,7 @@ pub fn newer_topology(
 ///
 /// # Errors
 /// [`BackupError::System`].
+#[inline]
 pub fn forget(
     genesis: &Genesis,
     topology: &Topology,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::join_all;
 use tributary_client::{
     AdminAction, ChainId, ChangeValidators, Charter, Client, LedgerTopology, ProcessKind,
     PublicKey, ShapeChange, TrustList, ValidatorOrder,
@@ -35,41 +35,39 @@ pub(super) struct Processes<'a> {
 }
 
 impl Review {
-    pub fn read<'a>(
-        client: &'a Client,
-        file: &'a Topology,
-        charter: Option<&'a Charter>,
-        actions: &'a [AdminAction],
-    ) -> BoxFuture<'a, Result<Self>> {
-        Box::pin(async move {
-            let mut review = Self::default();
-            let Some(charter) = charter else { return Ok(review) };
-            let mut processes =
-                Processes { file, ledger: LedgerTopology::default(), trust: &charter.trust };
-            let hurried = client.with_deadline(REVIEW_WAIT);
-            for action in actions {
-                if let Some(leaver) = action.departure() {
-                    let read = async {
-                        processes.ledger = listed(client).await?;
-                        dependencies::add(&mut review, client, &processes, leaver).await
-                    };
-                    read.await
-                        .with_context(|| format!("cannot tell what depends on {}", leaver.name))?;
-                } else if super::ballots::has_nodes(action) {
-                    // A user chain's validators can be changed while the HF chain is down.
-                    match listed(&hurried).await {
-                        Ok(ledger) => processes.ledger = ledger,
-                        Err(error) => review
-                            .notes
-                            .push(format!("The ledger's topology is not known: {error}.")),
+    pub async fn read(
+        client: &Client,
+        file: &Topology,
+        charter: Option<&Charter>,
+        actions: &[AdminAction],
+    ) -> Result<Self> {
+        let mut review = Self::default();
+        let Some(charter) = charter else { return Ok(review) };
+        let mut processes =
+            Processes { file, ledger: LedgerTopology::default(), trust: &charter.trust };
+        let hurried = client.with_deadline(REVIEW_WAIT);
+        for action in actions {
+            if let Some(leaver) = action.departure() {
+                let read = async {
+                    processes.ledger = listed(client).await?;
+                    dependencies::add(&mut review, client, &processes, leaver).await
+                };
+                read.await
+                    .with_context(|| format!("cannot tell what depends on {}", leaver.name))?;
+            } else if super::ballots::has_nodes(action) {
+                // A user chain's validators can be changed while the HF chain is down.
+                match listed(&hurried).await {
+                    Ok(ledger) => processes.ledger = ledger,
+                    Err(error) => {
+                        review.notes.push(format!("The ledger's topology is not known: {error}."))
                     }
-                    review.notes.extend(processes.holders(&hurried, action).await);
-                } else if needed_if_weaker(client, action).await?.is_some() {
-                    review.notes.push(format!("It is of the class validators, because {WEAKER}."));
                 }
+                review.notes.extend(processes.holders(&hurried, action).await);
+            } else if needed_if_weaker(client, action).await?.is_some() {
+                review.notes.push(format!("It is of the class validators, because {WEAKER}."));
             }
-            Ok(review)
-        })
+        }
+        Ok(review)
     }
 
     /// Refuses a removal that would stop something. A hostile member could keep up such a dependency for

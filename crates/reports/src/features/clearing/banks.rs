@@ -33,6 +33,7 @@ pub(super) struct BankAccount<'a> {
 
 impl SettlementBanks {
     /// `None` if there is no such file. An error does not name the file.
+    #[inline]
     pub fn read(path: &Path) -> Result<Option<Self>> {
         let file = match File::open(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -44,6 +45,7 @@ impl SettlementBanks {
         Self::parse(std::str::from_utf8(&bytes)?).map(Some)
     }
 
+    #[inline]
     fn parse(text: &str) -> Result<Self> {
         let all = toml::from_str::<BTreeMap<String, Member>>(text).map_err(|error| {
             let before = text.bytes().take(error.span().map_or(0, |it| it.start));

@@ -56,6 +56,7 @@ struct NewAlertDecision {
     block: bool,
 }
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(list_alerts))

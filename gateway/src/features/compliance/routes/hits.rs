@@ -51,6 +51,7 @@ struct NewHitDecision {
     reason: Parsed<Reason>,
 }
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(list_screening_hits))

@@ -28,6 +28,7 @@ use crate::routes::lists::{page_limit, with_cursor};
 use crate::routes::signers::{SignerSignature, checked};
 use crate::server::input::{JsonBody, Nothing, Parsed, Query, Segment};
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(submit_order, list_orders))

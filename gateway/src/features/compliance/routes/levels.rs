@@ -19,6 +19,7 @@ use crate::problem::Problem;
 use crate::problem::catalogue::Code;
 use crate::server::input::{JsonBody, Nothing, Query, Segment};
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(get_customer_compliance))

@@ -27,6 +27,7 @@ use crate::server::input::{JsonBody, Nothing, Query, Segment};
 const PAGE_VERSIONS: usize = 16;
 const FIRST_RELEASE: &str = "the cluster's first release stops relays of release 0.1";
 
+#[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::new()
         .routes(routes!(publish_policy, list_policies))

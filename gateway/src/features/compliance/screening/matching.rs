@@ -7,6 +7,7 @@ use tributary_client::{AccountId, wall_clock};
 use tributary_database::screening::HitId;
 use tributary_database::stops::Stop;
 use tributary_screening::{Name, NameError};
+use tributary_service::runtime::spawn_blocking;
 
 use super::lists::Loaded;
 use super::subjects::{Subject, hit};
@@ -39,7 +40,7 @@ pub(super) async fn stops_of(
         }
         stops
     };
-    Ok(tokio::task::spawn_blocking(work).await?)
+    Ok(spawn_blocking(work).await?)
 }
 
 /// Parts of at most `length` characters, each of which overlaps the next by half.

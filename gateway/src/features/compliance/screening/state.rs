@@ -9,6 +9,7 @@ use tributary_client::wall_clock;
 use tributary_database::Database;
 use tributary_database::editions::{Edition, IN_USE_MS};
 use tributary_reports::times::iso;
+use tributary_service::runtime::spawn_blocking;
 
 use super::lists::{ListFiles, ListState, Loaded};
 use crate::settings::ScreeningSettings;
@@ -34,7 +35,7 @@ pub struct Screening {
 impl Screening {
     pub(crate) async fn open(settings: Option<ScreeningSettings>) -> anyhow::Result<Self> {
         let Some(settings) = settings else { return Ok(Self::default()) };
-        let files = tokio::task::spawn_blocking(move || ListFiles::open(settings)).await??;
+        let files = spawn_blocking(move || ListFiles::open(settings)).await??;
         Ok(Self { files: Some(Arc::new(files)), ..Self::default() })
     }
 

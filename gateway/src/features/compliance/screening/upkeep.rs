@@ -10,6 +10,7 @@ use tributary_client::{Access, wall_clock};
 use tributary_database::editions::lease_of;
 use tributary_database::names::ProfileKey;
 use tributary_database::stops::Freezes;
+use tributary_service::runtime::spawn_blocking;
 
 use super::accounts::note_failure;
 use super::freezes::{ACTOR, promptly};
@@ -84,7 +85,7 @@ async fn follow_files(api: &Api, files: &Arc<ListFiles>) {
     loop {
         pause(api, FILES_INTERVAL).await;
         let files = Arc::clone(files);
-        if let Err(error) = tokio::task::spawn_blocking(move || files.reload()).await {
+        if let Err(error) = spawn_blocking(move || files.reload()).await {
             note_failure(&error.into());
         }
     }
