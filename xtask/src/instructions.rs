@@ -10,6 +10,7 @@
 mod callgrind;
 mod gateway;
 mod system;
+mod unoptimized;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -76,7 +77,8 @@ pub fn check(options: &Options) -> Result<()> {
         return judge(&found, PERCENT_MAX);
     }
     let sizes = count_part(&stored, "bytes", |section| section_size(&tributary, section))?;
-    command::all([judge(&found, PERCENT_MAX), judge(&sizes, SIZE_PERCENT_MAX)])
+    let optimized = unoptimized::check(&target_dir()?.join("release"));
+    command::all([judge(&found, PERCENT_MAX), judge(&sizes, SIZE_PERCENT_MAX), optimized])
 }
 
 fn section_size(program: &Path, section: &str) -> Result<u64> {
