@@ -3,7 +3,7 @@
 //! The ledger says which processes and replicas there are. The file has the last word on addresses,
 //! and adds what the ledger has never listed. What the ledger has removed does not count in the file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::topology::{LedgerTopology, ListedAddress, ListedProcess, ProcessKind};
 
@@ -34,16 +34,12 @@ impl Topology<Address> {
                 !is_elsewhere && !ledger.removed_replicas.contains(&place)
             });
         }
-        for process in &ledger.processes {
-            if self.names().all(|(_, name)| name != process.name.as_str()) {
-                // `unusable_addresses` names what is left out.
-                self.add(process);
-            }
+        let mut names: BTreeSet<_> = self.names().map(|(_, name)| name.to_owned()).collect();
+        for process in ledger.processes.iter().filter(|it| names.insert(it.name.to_string())) {
+            // `unusable_addresses` names what is left out.
+            self.add(process);
         }
-        for (node, replica) in ledger.replicas() {
-            let place = ReplicaPlace { chain: replica.chain, validator: replica.validator };
-            self.place(node.name.as_str(), place);
-        }
+        self.place_replicas(ledger);
         self
     }
 
@@ -74,13 +70,19 @@ impl Topology<Address> {
     }
 
     /// A node has one validator of a chain. Of two, the one with the higher number has come later.
-    fn place(&mut self, name: &str, place: ReplicaPlace) {
-        let is_placed = self.node_of(place.chain, place.validator).is_some();
-        let node = self.nodes.iter_mut().find(|node| node.name == name).filter(|_| !is_placed);
-        let Some(node) = node else { return };
-        match node.replicas.iter_mut().find(|it| it.chain == place.chain) {
-            Some(other) => *other = place.max(*other),
-            None => node.replicas.push(place),
+    fn place_replicas(&mut self, ledger: &LedgerTopology) {
+        let mut placed: BTreeSet<_> =
+            self.nodes.iter().flat_map(|it| it.replicas.clone()).collect();
+        let mut nodes: BTreeMap<_, _> =
+            self.nodes.iter_mut().map(|it| (it.name.as_str(), &mut it.replicas)).collect();
+        for (node, replica) in ledger.replicas() {
+            let place = ReplicaPlace { chain: replica.chain, validator: replica.validator };
+            let replicas = nodes.get_mut(node.name.as_str()).filter(|_| placed.insert(place));
+            let Some(replicas) = replicas else { continue };
+            match replicas.iter_mut().find(|it| it.chain == place.chain) {
+                Some(other) => *other = place.max(*other),
+                None => replicas.push(place),
+            }
         }
     }
 
