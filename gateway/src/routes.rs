@@ -54,7 +54,7 @@ use crate::openapi::Head;
 use crate::problem::catalogue::Code;
 
 /// In the order of the OpenAPI file. Handlers that only `#[inline]` functions name are compiled unoptimized, with the
-/// command line. Name one that can run for each payment in a plain function.
+/// command line. Name one that can run for each customer's payment in a plain function.
 #[inline]
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::with_openapi(Head::openapi())

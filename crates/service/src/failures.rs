@@ -62,6 +62,7 @@ pub struct WaitingBatch<'a>(&'a WaitingBatches);
 
 impl WaitingBatches {
     #[must_use]
+    #[inline]
     pub fn add(&self, now: Instant) -> WaitingBatch<'_> {
         lock(&self.0).get_or_insert((0, now)).0 += 1;
         WaitingBatch(self)
@@ -77,6 +78,7 @@ impl WaitingBatches {
 }
 
 impl WaitingBatch<'_> {
+    #[inline]
     pub fn answered(self, now: Instant) {
         let mut all = lock(&self.0.0);
         *all = all.map(|(count, _)| (count, now));
@@ -84,6 +86,7 @@ impl WaitingBatch<'_> {
 }
 
 impl Drop for WaitingBatch<'_> {
+    #[inline]
     fn drop(&mut self) {
         let mut all = lock(&self.0.0);
         *all = all.map(|(count, since)| (count - 1, since)).filter(|(count, _)| *count > 0);

@@ -98,7 +98,6 @@ pub struct ReplicaView {
 }
 
 impl ClusterView {
-    #[inline]
     pub(super) fn of(topology: &Topology, answers: Answers) -> Self {
         let mut processes: Vec<_> = answers.processes.into_iter().map(ProcessView::of).collect();
         let (cancelled, live): (Vec<ChainId>, Vec<ChainId>) =
@@ -276,7 +275,6 @@ impl ProcessView {
 }
 
 impl ChainView {
-    #[inline]
     fn of(
         chain: ChainId,
         topology: &Topology,
