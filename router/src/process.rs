@@ -119,7 +119,7 @@ impl Router {
         Self::start_with_signer(config.with_signer(), supervisor)
     }
 
-    /// It is not generic, so it is optimized whoever calls it.
+    /// Not generic, so the router is compiled in this crate and not in the unoptimized command line.
     fn start_with_signer(
         config: LoadedConfig<keys::Signer>,
         supervisor: &Supervisor,

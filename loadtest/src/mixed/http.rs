@@ -7,8 +7,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result, ensure};
-use futures_util::future::BoxFuture;
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use hyper::body::Body as _;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue};
@@ -123,8 +122,8 @@ impl Http {
         }
     }
 
-    /// Boxed, so that not every request carries the state of a TLS handshake, and so that the connection's task is
-    /// optimized whoever opens it.
+    /// Boxed, so that requests do not carry the state of a TLS handshake. The box also keeps the connection's task
+    /// in this optimized crate.
     fn connect(&self) -> BoxFuture<'_, Result<Connection>> {
         Box::pin(async move {
             let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
