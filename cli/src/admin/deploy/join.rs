@@ -23,6 +23,7 @@ use super::config::{GatewayArguments, Writer};
 use super::files::{BIRTH, CA, Holder, Issuer, MACHINE, Request, read_json, write_json};
 use super::renew;
 use crate::admin::owner::Owner;
+use crate::admin::status::machine::is_under_systemd;
 use crate::cluster::files::{PUBLIC_MODE, read, replace};
 use crate::cluster::layout::{Layout, processes};
 use crate::connect::CLOCK_OFFSET_MAX;
@@ -310,10 +311,12 @@ fn start(layout: &Layout, has_gateway: bool, is_wanted: bool) -> Result<()> {
     let has_observer = layout.root().join(Holder::Observer.certificate()).exists();
     units.extend(has_observer.then(|| "tributary@observer".to_owned()));
     units.extend(has_gateway.then(|| "tributary@gateway".to_owned()));
-    let line = format!("systemctl enable --now {}", units.join(" "));
-    if !is_wanted {
-        tell(&format!("To start what does not run yet: {line}"));
-        return Ok(());
+    if is_wanted {
+        return directory::switch_units("enable", &units);
     }
-    directory::switch_units("enable", &units)
+    if is_under_systemd(layout) {
+        let units = units.join(" ");
+        tell(&format!("To start what does not run yet: systemctl enable --now {units}"));
+    }
+    Ok(())
 }
