@@ -307,23 +307,18 @@ impl<'a> Nodes<'a> {
 
 async fn tell(link: PeerLink, request: NodeRequest) {
     let repeated = async {
-        loop {
+        let reason = loop {
             match reply_of(&link, &request).await {
                 Ok(Some(NodeReply::BackedUp)) => return,
                 // It has not executed that block yet.
                 Ok(Some(NodeReply::Error(NodeError::Unavailable(_)))) => sleep(ROUND_PAUSE).await,
-                other => {
-                    let reason = match other {
-                        Ok(Some(NodeReply::Error(error))) => error.to_string(),
-                        Ok(Some(_)) => WRONG_KIND.to_owned(),
-                        Ok(None) => TOO_OLD.to_owned(),
-                        Err(reason) => reason,
-                    };
-                    let node = link.name();
-                    return tracing::debug!("{node} takes no height of a backup: {reason}");
-                }
+                Ok(Some(NodeReply::Error(error))) => break error.to_string(),
+                Ok(Some(_)) => break WRONG_KIND.to_owned(),
+                Ok(None) => break TOO_OLD.to_owned(),
+                Err(reason) => break reason,
             }
-        }
+        };
+        tracing::debug!("{} takes no height of a backup: {reason}", link.name());
     };
     if timeout(TELL_LIMIT, repeated).await.is_err() {
         tracing::debug!("{} learns the height of the backup from a later run", link.name());
