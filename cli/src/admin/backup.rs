@@ -21,6 +21,7 @@ use tributary_host::cluster::chains_of;
 use tributary_service::Topology;
 use tributary_service::data_dir::DataDirError;
 use tributary_service::keys::write_seed;
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::settings::load_from;
 use tributary_service::topology::stored::StoredTopology;
 use tributary_types::ChainId;
@@ -127,7 +128,7 @@ pub struct Following {
 }
 
 pub async fn run(layout: Layout, command: BackupCommand, format: Format) -> Result<()> {
-    tokio::task::spawn_blocking(move || run_blocking(&layout, &command, format)).await?
+    spawn_blocking(move || run_blocking(&layout, &command, format)).await?
 }
 
 fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Result<()> {

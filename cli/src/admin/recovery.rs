@@ -12,6 +12,7 @@ pub mod tasks;
 
 use anyhow::Result;
 use clap::Subcommand;
+use tributary_service::runtime::spawn_blocking;
 
 use crate::cluster::layout::Layout;
 use crate::output::Format;
@@ -37,7 +38,7 @@ pub enum RecoveryCommand {
 pub async fn run(layout: Layout, command: RecoveryCommand, format: Format) -> Result<()> {
     match command {
         RecoveryCommand::Start(it) => {
-            tokio::task::spawn_blocking(move || start::run(&layout, &it, format)).await?
+            spawn_blocking(move || start::run(&layout, &it, format)).await?
         }
         RecoveryCommand::Done { tasks, anyway } => {
             Box::pin(done::run(&layout, &tasks, anyway)).await

@@ -16,6 +16,7 @@ use clap::{Args, Subcommand};
 use tributary_client::{Hash, TimeMs, load_genesis};
 use tributary_objects::{Location, ObjectStore};
 use tributary_observer::ObserverConfig;
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::settings::load_from;
 use tributary_warehouse::{BlockContent, Day, Scope, Summary, Warehouse, WarehouseError};
 
@@ -90,7 +91,7 @@ pub async fn run(
         }
         WarehouseCommand::Status => {
             let open = move || Warehouse::open(&ObjectStore::open(&location)?);
-            report::status(&tokio::task::spawn_blocking(open).await??.summary(), format)?;
+            report::status(&spawn_blocking(open).await??.summary(), format)?;
         }
         WarehouseCommand::Verify { genesis, known_entry } => {
             let missing = "against which genesis? Give --genesis or --cluster";
@@ -100,7 +101,7 @@ pub async fn run(
                 let (genesis, store) = (load_genesis(&genesis)?, ObjectStore::open(&location)?);
                 Ok(tributary_warehouse::verify(&store, &genesis, known_entry)?)
             };
-            return match tokio::task::spawn_blocking(verify).await? {
+            return match spawn_blocking(verify).await? {
                 Ok(report) => report::verified(&report, format),
                 Err(error) => {
                     exit::report(&error.context("the warehouse is not checked"));

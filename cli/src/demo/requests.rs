@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tributary_client::new_payment_id;
+use tributary_service::runtime::spawn_blocking;
 use ureq::Agent;
 
 /// For the first orders, which must not fail on a busy machine.
@@ -48,6 +49,6 @@ impl Requests {
             ensure!(reply.status().is_success(), "{text}");
             Ok(text)
         };
-        tokio::task::spawn_blocking(send).await?.with_context(|| format!("POST /v1/{path}"))
+        spawn_blocking(send).await?.with_context(|| format!("POST /v1/{path}"))
     }
 }

@@ -14,6 +14,8 @@ use tributary_chain::trust::{NAME_BYTES_MAX, PeerName};
 use tributary_files::PUBLIC_MODE;
 use tributary_types::millis;
 
+use crate::runtime::spawn_blocking;
+
 /// Beyond this, a router forgets the gateway that has been silent longest.
 pub const GATEWAYS_MAX: usize = 64;
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -88,7 +90,7 @@ impl Gateways {
             if names != stored {
                 let (file, text) = (path.clone(), names.clone());
                 let write = move || tributary_files::replace(&file, text, PUBLIC_MODE);
-                match tokio::task::spawn_blocking(write).await.unwrap_or_else(|it| Err(it.into())) {
+                match spawn_blocking(write).await.unwrap_or_else(|it| Err(it.into())) {
                     Ok(()) => stored = names,
                     Err(error) => warn(error),
                 }

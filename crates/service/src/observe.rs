@@ -24,6 +24,7 @@ use tokio::task::JoinError;
 use crate::forecast::Forecaster;
 use crate::limits::Limit;
 use crate::readiness_log::ReadinessLog;
+use crate::runtime::spawn_blocking;
 use crate::status::{self, ProcessStatus, Usage};
 use crate::telemetry::MetricsHandle;
 use crate::{status_metrics, wall_clock};
@@ -217,7 +218,7 @@ impl Shared {
         work: fn(&Self) -> T,
     ) -> Result<T, JoinError> {
         let permit = Arc::clone(&self.threads).acquire_owned().await;
-        tokio::task::spawn_blocking(move || (work(&self), permit).0).await
+        spawn_blocking(move || (work(&self), permit).0).await
     }
 
     async fn write(self: Arc<Self>, page: fn(&Self) -> Response) -> Response {

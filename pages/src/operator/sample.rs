@@ -14,6 +14,7 @@ use tributary_reports::status;
 use tributary_reports::status::findings::{self, Finding};
 use tributary_reports::status::view::{ClusterView, State};
 use tributary_service::Topology;
+use tributary_service::runtime::spawn_blocking;
 
 use super::channels::{Channel, Channels};
 use super::meter::{Load, Meter};
@@ -104,7 +105,7 @@ impl Sampler {
         };
         let unset = || unread(&"set `topology` in the gateway's configuration");
         let file = self.file.clone().ok_or_else(unset)?;
-        let read = tokio::task::spawn_blocking(move || Topology::load(&file)).await;
+        let read = spawn_blocking(move || Topology::load(&file)).await;
         self.topology = Arc::new(read.map_err(|it| unread(&it))?.map_err(|it| unread(&it))?);
         Ok(())
     }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_objects::{Location, ObjectStore};
+use tributary_service::runtime::spawn_blocking;
 use tributary_warehouse::{Day, Table, TableFile, Warehouse};
 
 use super::cache::Cache;
@@ -53,7 +54,7 @@ impl Source {
     /// As of the newest entry.
     pub async fn snapshot(&self) -> Result<Snapshot> {
         let source = self.clone();
-        tokio::task::spawn_blocking(move || source.read()).await?
+        spawn_blocking(move || source.read()).await?
     }
 
     fn read(&self) -> Result<Snapshot> {

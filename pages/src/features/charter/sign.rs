@@ -16,6 +16,7 @@ use tributary_gateway::api_keys::Scope;
 use tributary_reports::charter::ballots;
 use tributary_reports::charter::proposals::Chains;
 use tributary_service::keys::Signer;
+use tributary_service::runtime::spawn_blocking;
 use tributary_service::with_causes;
 
 use super::{check_dependencies, enact, failure, patient_client, proposal_url};
@@ -134,7 +135,7 @@ fn key_for<'a>(
 
 async fn open(path: &Path) -> anyhow::Result<Signer> {
     let path = path.to_owned();
-    Ok(tokio::task::spawn_blocking(move || Signer::open(&path)).await??)
+    Ok(spawn_blocking(move || Signer::open(&path)).await??)
 }
 
 fn unsigned(status: StatusCode, reason: &str) -> Failure {

@@ -11,6 +11,7 @@ use tributary_client::Access;
 use tributary_objects::Location;
 use tributary_observer::alerts::backtest::Backtest;
 use tributary_observer::alerts::settings::AlertSettings;
+use tributary_service::runtime::spawn_blocking;
 use tributary_warehouse::{Scope, Summary};
 
 use crate::accounts::names::HurriedLabels;
@@ -68,7 +69,7 @@ pub async fn run(root: &Path, arguments: BacktestArguments, format: Format) -> R
             it.add(block.time, block.completed())
         })
     };
-    let (backtest, summary) = tokio::task::spawn_blocking(read).await??;
+    let (backtest, summary) = spawn_blocking(read).await??;
     report(HurriedLabels::new(&client, root), &settings, &backtest, &summary, format).await
 }
 

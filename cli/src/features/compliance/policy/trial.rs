@@ -15,6 +15,7 @@ use tributary_client::compliance::{
 use tributary_client::{Balance, Client, Hash, TimeMs};
 use tributary_objects::Location;
 use tributary_reports::currency;
+use tributary_service::runtime::spawn_blocking;
 use tributary_warehouse::{Scope as WarehouseScope, Summary};
 
 use self::replay::Replay;
@@ -72,7 +73,7 @@ pub async fn run(
     let policy = PolicyId { owner, name: "trial".parse()? };
     let tried = rules.clone();
     let read = move || read(&location, cluster, policy, &tried, scope, &period);
-    let (replay, summary) = tokio::task::spawn_blocking(read).await??;
+    let (replay, summary) = spawn_blocking(read).await??;
     report(client, root, &rules, (&replay, &summary), arguments.limit, format).await
 }
 

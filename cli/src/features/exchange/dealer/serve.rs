@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
 use tokio::sync::watch;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tributary_client::market::{Dealer, DealerError, PriceList, QUOTE_MS_MAX, SelectedRates};
 use tributary_client::messages::{Incoming, Reply, Subscription};
@@ -199,7 +199,9 @@ async fn refresh(
         }
         let (options, found) = (next.options.clone(), next.options.version());
         if std::mem::replace(&mut version, found) != found || file_problem.is_some() {
-            let read = spawn_blocking(move || options.read()).await.expect("reading never panics");
+            let read = runtime::spawn_blocking(move || options.read())
+                .await
+                .expect("reading never panics");
             let failed = read.map(|file| next.file = file).err();
             file_problem = failed.map(|it| format!("the last rates stay in use: {it:#}"));
         }

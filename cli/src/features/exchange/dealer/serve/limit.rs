@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 use tributary_client::AssetCode;
 use tributary_client::market::{Rate, ReferenceRates, SelectedRates};
+use tributary_service::runtime::spawn_blocking;
 
 use crate::accounts::names::parse_currency;
 
@@ -96,7 +97,7 @@ impl ChangeLimit {
             let (path, json) = (self.path.clone(), serde_json::to_vec(&self.accepted));
             let write =
                 move || tributary_files::replace(&path, json?, tributary_files::PUBLIC_MODE);
-            let written = tokio::task::spawn_blocking(write).await.expect("writing never panics");
+            let written = spawn_blocking(write).await.expect("writing never panics");
             written.map_err(|error| {
                 let (path, cause) = (self.path.display(), error.kind());
                 format!(
