@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use tributary_testnet::Engine;
+use tributary_testnet::{Engine, cpu_time};
 use xtask::command;
 
 #[derive(Debug, Clone, Copy)]
@@ -35,9 +35,6 @@ const HTTP_WAIT: Duration = Duration::from_secs(2);
 const CONDITION_WAIT: Duration = Duration::from_secs(120);
 /// How often a restarted process is asked whether it is ready.
 const READY_POLL: Duration = Duration::from_millis(10);
-/// The places of user and system time in `/proc/PID/stat`, counted after the name, and their unit.
-const STAT_TICKS: [usize; 2] = [11, 12];
-const TICKS_PER_SECOND: f64 = 100.0;
 /// Bytes of a block in `stat`.
 const BLOCK_BYTES: u64 = 512;
 /// A cluster's directory is named with this prefix, the pid of its creator, and a number.
@@ -133,12 +130,7 @@ impl Cluster {
             // Not every file there has a pid.
             let Ok(text) = fs::read_to_string(entry?.path()) else { continue };
             let Ok(pid) = text.trim().parse::<u32>() else { continue };
-            let stat = fs::read_to_string(format!("/proc/{pid}/stat"))
-                .with_context(|| format!("process {pid} has ended"))?;
-            let (_, fields) = stat.rsplit_once(')').context("a process has no name")?;
-            let ticks = STAT_TICKS.map(|at| fields.split_whitespace().nth(at)?.parse::<f64>().ok());
-            let [Some(user), Some(system)] = ticks else { bail!("no CPU time in {stat}") };
-            all.insert(pid, (user + system) / TICKS_PER_SECOND);
+            all.insert(pid, cpu_time(pid)?.as_secs_f64());
         }
         Ok(all)
     }

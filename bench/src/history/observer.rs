@@ -6,6 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
 use tributary_objects::{Location, ObjectStore};
+use tributary_testnet::cpu_time;
 use tributary_types::ChainId;
 use tributary_warehouse::{Head, Warehouse, WarehouseError};
 use xtask::command;
@@ -23,8 +24,6 @@ const CATCH_UP_WAIT: Duration = Duration::from_secs(1_800);
 const POLL: Duration = Duration::from_millis(500);
 /// Several of the warehouse's commits.
 const STEADY_SECONDS: u64 = 70;
-/// The unit of times in `/proc`.
-const TICKS_PER_SECOND: f64 = 100.0;
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     bench.close();
@@ -74,10 +73,7 @@ fn height(cluster: &Cluster) -> Result<u64> {
 /// Of user and system, since the observer began.
 fn cpu_seconds(cluster: &Cluster) -> Result<f64> {
     let pid = cluster.process(NAME)?.pid.context("the observer does not run")?;
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let fields = stat.rsplit_once(") ").context("/proc has another form")?.1.split(' ');
-    let ticks = fields.skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()?;
-    Ok(ticks / TICKS_PER_SECOND)
+    Ok(cpu_time(u32::try_from(pid)?)?.as_secs_f64())
 }
 
 /// A local cluster commits more often than a deployed one.

@@ -13,6 +13,7 @@
 //! private object store. [`shifted_clock`] lets programs run at another time.
 
 mod clock;
+mod cpu;
 mod link;
 mod network;
 mod ports;
@@ -24,6 +25,7 @@ mod site;
 mod socket;
 
 pub use clock::{FAKETIME_LIBRARY, faketime_library, shifted_clock};
+pub use cpu::{cpu_time, idle_time};
 pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
 pub use ports::{reserve_address, reserve_cluster_ports, reserve_machine_ports};
