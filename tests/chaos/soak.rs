@@ -41,7 +41,7 @@ pub struct Options {
     /// Requests per second
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=20_000))]
     rate: u32,
-    /// The folder for the samples and the logs
+    /// The folder for the samples, the answers and the logs
     #[arg(long, value_name = "DIR")]
     report: PathBuf,
 }
@@ -111,10 +111,13 @@ fn record(
 ) -> Result<Record> {
     let (begin, is_over) = (Instant::now(), AtomicBool::new(false));
     println!("the load begins at {}", time::OffsetDateTime::now_utc());
-    let (answers, samples, events, stalls) = std::thread::scope(|scope| {
+    let (answers, samples, events, probes) = std::thread::scope(|scope| {
         let end_on_error = |has_failed: bool| is_over.fetch_or(has_failed, Ordering::Relaxed);
         let sampling = scope.spawn(|| levels::watch(site, begin, &is_over));
-        let probing = scope.spawn(|| pauses::watch_machine(&site.directory(), begin, &is_over));
+        let probes = [
+            scope.spawn(|| pauses::watch_machine(&site.directory(), begin, &is_over)),
+            scope.spawn(|| pauses::watch_cpu(begin, &is_over)),
+        ];
         let is_over = &is_over;
         let operating = scope.spawn(move || {
             let events = timeline::run(site, newer, begin, length, is_over);
@@ -123,13 +126,17 @@ fn record(
         });
         let answers = shop.load(options.rate, begin, length, is_over);
         is_over.store(true, Ordering::Relaxed);
-        (answers, sampling.join(), operating.join(), probing.join())
+        (answers, sampling.join(), operating.join(), probes.map(|probe| probe.join()))
     });
     let samples = samples.expect("a sample panicked")?;
     levels::save(&samples, &options.report.join("samples.csv"))?;
     let mut events = events.expect("the operator panicked")?;
-    events.extend(stalls.expect("the probe of the machine panicked")?);
-    Ok(Record { answers: answers?, samples, events })
+    for probe in probes {
+        events.extend(probe.expect("a probe of the machine panicked")?);
+    }
+    let answers = answers?;
+    shop::save(&answers, &options.report.join("answers.csv"))?;
+    Ok(Record { answers, samples, events })
 }
 
 /// Returns false if the test is over before that time.

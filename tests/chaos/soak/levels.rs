@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use anyhow::Result;
+use tributary_testnet::{cpu_time, idle_time};
 
 use super::shop::Answer;
 use super::site::{Site, metric};
@@ -42,6 +43,9 @@ enum Resource {
     Disk,
     /// Of all chains of a node. They explain its memory, and are not judged themselves.
     LogEntries,
+    /// Microseconds of CPU per second since the last sample. They explain the latency, and are not
+    /// judged themselves.
+    Cpu,
 }
 
 #[derive(Debug, Clone)]
@@ -57,6 +61,7 @@ pub struct Sample {
 /// Takes samples until the test is over.
 pub fn watch(site: &Site, begin: Instant, is_over: &AtomicBool) -> Result<Vec<Sample>> {
     let (mut samples, root) = (Vec::new(), site.directory());
+    let mut cpu = CpuRates::default();
     while sleep_until(Instant::now() + INTERVAL, is_over) {
         let at = begin.elapsed();
         let mut add = |name: &str, pid, resource, value: Option<u64>| {
@@ -74,11 +79,16 @@ pub fn watch(site: &Site, begin: Instant, is_over: &AtomicBool) -> Result<Vec<Sa
             let files = fs::read_dir(format!("/proc/{pid}/fd")).ok();
             add(&name, pid, Resource::OpenFiles, files.map(|it| it.count() as u64));
             add(&name, pid, Resource::Memory, resident_bytes(pid));
+            add(&name, pid, Resource::Cpu, cpu_time(pid).ok().and_then(|it| cpu.rate(pid, it, at)));
             let node = nodes.iter().find(|node| node.name == name);
             add(&name, pid, Resource::LogEntries, node.and_then(|node| log_entries(node.http)));
             let bytes = disk_bytes(&root.join(&name).join("data"))?;
             add(&name, pid, Resource::Disk, Some(bytes).filter(|bytes| *bytes > 0));
         }
+        // The shop's work is constant, so its CPU time shows the speed of the machine.
+        let own = std::process::id();
+        add("shop", own, Resource::Cpu, cpu.rate(own, cpu_time(own)?, at));
+        add("idle", 0, Resource::Cpu, cpu.rate(0, idle_time()?, at));
         for store in ["packs", "backup", "warehouse"] {
             add(store, 0, Resource::Disk, Some(disk_bytes(&root.join(store))?));
         }
@@ -86,6 +96,19 @@ pub fn watch(site: &Site, begin: Instant, is_over: &AtomicBool) -> Result<Vec<Sa
         add("database", 0, Resource::Disk, Some(tables));
     }
     Ok(samples)
+}
+
+/// The last CPU time of each pid, and when it was read.
+#[derive(Default)]
+struct CpuRates(BTreeMap<u32, (Duration, Duration)>);
+
+impl CpuRates {
+    /// `None` for the first time of a process.
+    fn rate(&mut self, pid: u32, time: Duration, at: Duration) -> Option<u64> {
+        let (earlier, since) = self.0.insert(pid, (time, at))?;
+        let micros = time.checked_sub(earlier)?.as_micros() * 1_000;
+        micros.checked_div((at - since).as_millis())?.try_into().ok()
+    }
 }
 
 fn resident_bytes(pid: u32) -> Option<u64> {
@@ -136,7 +159,7 @@ fn rise_max(name: &str, resource: Resource, requests: u64, entries: u64) -> Opti
         Resource::Memory => 16 * MIB,
         Resource::Disk if name == "database" => requests * DATABASE_BYTES,
         Resource::Disk => requests * BLOCK_BYTES,
-        Resource::LogEntries => return None,
+        Resource::LogEntries | Resource::Cpu => return None,
     })
 }
 
@@ -172,11 +195,21 @@ pub fn check(samples: &[Sample], answers: &[Answer], length: Duration) -> Vec<St
         println!("  {line}");
         violations.extend((after > allowed).then_some(line));
     }
+    for ((_, name), samples) in series.iter().filter(|it| it.0.0 == Resource::Cpu) {
+        let [before, after] = [&early, &late].map(|period| usual_cpu(samples, period));
+        println!("  Cpu of {name}: from {before:.0?} to {after:.0?} a second");
+    }
     let [before, after] = [early, late].map(|period| usual_p99(answers, &period));
     let line = format!("p99: from {before:.1?} to {after:.1?}");
     println!("  {line}");
     violations.extend((after > before.mul_f64(LATENCY_RISE_MAX)).then_some(line));
     violations
+}
+
+/// The median of the samples.
+fn usual_cpu(samples: &[&Sample], period: &Range<Duration>) -> Duration {
+    let samples = samples.iter().filter(|it| period.contains(&it.at));
+    percentile(samples.map(|it| Duration::from_micros(it.value)).collect(), 50)
 }
 
 /// The median of the minutes, so that those with a fault do not decide.
@@ -216,6 +249,18 @@ mod tests {
         assert_eq!(
             violations(|minute| minute * 2, |minute| minute),
             ["OpenFiles of relay-1: from 78 to 118, at most 102", "p99: from 35.0ms to 55.0ms"]
+        );
+    }
+
+    #[test]
+    fn a_rate_of_cpu_needs_two_times_of_one_process() {
+        let mut cpu = CpuRates::default();
+        let mut rate = |pid, millis, second| {
+            cpu.rate(pid, Duration::from_millis(millis), Duration::from_secs(second))
+        };
+        assert_eq!(
+            [rate(7, 9_000, 15), rate(7, 12_000, 30), rate(8, 100, 45)],
+            [None, Some(200_000), None]
         );
     }
 

@@ -10,6 +10,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use tributary_testnet::idle_time;
 
 use super::shop::Answer;
 use super::sleep_until;
@@ -19,6 +20,9 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 /// A probe that is later than this has met a stall.
 const PROBE_DELAY_MAX: Duration = Duration::from_millis(500);
+/// All cores together are idle for less than this in a second that has no CPU to spare.
+const IDLE_MIN: Duration = Duration::from_millis(100);
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Times count from the start of the load.
 #[derive(Debug, Clone)]
@@ -52,6 +56,22 @@ pub fn watch_machine(folder: &Path, begin: Instant, is_over: &AtomicBool) -> Res
         from = until + PROBE_INTERVAL;
     }
     Ok(stalls)
+}
+
+/// Returns the times without spare CPU. They are named beside a pause, and do not excuse it.
+pub fn watch_cpu(begin: Instant, is_over: &AtomicBool) -> Result<Vec<Event>> {
+    let mut events: Vec<Event> = Vec::new();
+    let (mut from, mut earlier) = (begin.elapsed(), idle_time()?);
+    while sleep_until(begin + from + IDLE_INTERVAL, is_over) {
+        let (until, idle) = (begin.elapsed(), idle_time()?);
+        if idle < earlier + IDLE_MIN {
+            let busy_since = events.pop_if(|last| last.until == from).map_or(from, |it| it.from);
+            let what = "all cores are busy".to_owned();
+            events.push(Event { what, from: busy_since, until, may_pause: false });
+        }
+        (from, earlier) = (until, idle);
+    }
+    Ok(events)
 }
 
 /// Prints every pause, and returns those without a cause. The answers are in the order of sending.

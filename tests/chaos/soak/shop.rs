@@ -4,7 +4,10 @@
 //! All requests are valid and covered, so a refusal ends the test.
 
 use std::collections::VecDeque;
+use std::fmt::Write as _;
+use std::fs;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -263,6 +266,18 @@ impl Request {
             Kind::Hold | Kind::Void(_) => 0,
         }
     }
+}
+
+/// Writes the times of every answer, in microseconds.
+pub fn save(answers: &[Answer], path: &Path) -> Result<()> {
+    let mut text = "key,kind,due,sent,answered\n".to_owned();
+    for Answer { request: Request { key, kind, .. }, due, sent, answered, .. } in answers {
+        let [due, sent, answered] = [due, sent, answered].map(Duration::as_micros);
+        let kind = format!("{kind:?}");
+        let kind = kind.split('(').next().unwrap_or(&kind);
+        writeln!(text, "{key},{kind},{due},{sent},{answered}")?;
+    }
+    Ok(fs::write(path, text)?)
 }
 
 pub fn agent() -> Agent {
