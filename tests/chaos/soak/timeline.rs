@@ -1,6 +1,7 @@
 //! What happens to the cluster during the load, one step at a time and at even intervals.
 //!
-//! In the second half, one process of each role is never restarted, so that a leak can show.
+//! In the second half, one process of each role is never restarted, so that a leak can show. Neither
+//! gateway is, because the other one could take over the webhook and the index, and grow with them.
 
 use std::fs;
 use std::path::Path;
@@ -45,14 +46,14 @@ const STEPS: [Step; 29] = [
     Freeze("shard-2"),
     Kill("hf-2"),
     LoseDisk("shard-3"),
-    Kill("relay-2"),
+    Kill("gateway-2"),
     Freeze("router-1"),
     Kill("shard-2"),
     Freeze("hf-1"),
     Kill("shard-4-2"),
     StopReceiver,
     Freeze("shard-1"),
-    Kill("gateway-2"),
+    Kill("relay-2"),
     LoseDisk("shard-3"),
     Freeze("relay-1"),
     StopDatabase,
