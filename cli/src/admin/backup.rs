@@ -222,7 +222,11 @@ fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {
     backup::take(backup, &config.genesis, &nodes, &config.credentials).map_err(
         |error| match error {
             BackupError::Unavailable { .. } => {
-                anyhow!("{error}. If the chain has lost most of its disks, use `backup salvage`")
+                anyhow!(
+                    "{error}. If its nodes have changed, update {}. If the chain has lost most of its \
+                     disks, use `backup salvage`",
+                    layout.topology().display()
+                )
             }
             _ => error.into(),
         },

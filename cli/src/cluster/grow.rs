@@ -20,6 +20,7 @@ use super::members::LocalMember;
 use super::ports::FreePorts;
 use super::processes::is_supervised;
 use crate::features::charter::adoption::read_keys;
+use crate::output::quoted;
 
 const UNFINISHED: &str = "adding-chain";
 const BIRTH_FILE: &str = "birth.json";
@@ -176,7 +177,19 @@ impl LocalCluster {
         }
         topology.validate()?;
         let known = processes(&before);
-        for process in processes(&topology).into_iter().filter(|it| !known.contains(it)) {
+        let new: Vec<_> =
+            processes(&topology).into_iter().filter(|it| !known.contains(it)).collect();
+        let mut used = Vec::new();
+        for data in new.iter().map(|it| layout.process(&it.name).join(DATA)) {
+            used.extend(data_dir::was_used(&data)?.then(|| quoted(&data)));
+        }
+        ensure!(
+            used.is_empty(),
+            "a node that the topology lacks has run on {}. If that was before a restore, move the \
+             data away and repeat this command. Otherwise put the node back into topology.toml",
+            used.join(", ")
+        );
+        for process in new {
             let directory = layout.process(&process.name);
             certificates::issue_for_node(layout, &topology, &process.name)?;
             let mut config = config(layout, &topology, &process, shortcuts)?;

@@ -65,6 +65,40 @@ async fn old_payments_are_proved_and_refunded_when_all_first_validators_are_gone
 }
 
 #[test]
+fn a_restore_of_replaced_validators_is_refused_until_their_topology_is_back() {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    cluster.says("chain add", 0, &[]);
+    cluster.says("validator replace 0 --chain 4 --node shard-1", 0, &["safe to switch it off"]);
+    let vault = Vault::new(&cluster);
+    let id = vault.create(&cluster);
+    let earlier = ["topology.toml", "shard-1/config.toml"]
+        .map(|name| (cluster.path().join(name), fs::read(cluster.path().join(name)).unwrap()));
+    let replace = "validator replace 1 --chain 4";
+    cluster.says(replace, 0, &["safe to switch it off"]);
+    cluster.says(&vault.line("create", "other"), 1, &["update", "topology.toml"]);
+    cluster.stop();
+
+    let start = format!("{} --yes", vault.recovery_line("backup", &id));
+    cluster.says(&start, 1, &["no data were moved", "chain 4 cannot start", "validator 1."]);
+    for entry in fs::read_dir(cluster.path().join("hf-1/data")).unwrap() {
+        assert!(!entry.unwrap().file_name().to_string_lossy().starts_with("set-aside"));
+    }
+    let outcomes = [(1, "shard-1 lack its replica of chain 4"), (0, "is restored on this machine")];
+    for ((file, content), (code, said)) in earlier.iter().zip(outcomes) {
+        fs::write(file, content).unwrap();
+        cluster.says(&start, code, &[said]);
+    }
+    cluster.start(&[]);
+    cluster.says("pay ann shop 1.00", 0, &["committed"]);
+
+    cluster.says(replace, 1, &["shard-4-3/data", "move the data away"]);
+    fs::remove_dir_all(cluster.path().join("shard-4-3/data")).unwrap();
+    cluster.says(replace, 0, &["safe to switch it off"]);
+    cluster.says("books", 0, &["3 chains balance"]);
+}
+
+#[test]
 fn a_validator_that_does_not_learn_that_it_has_left_harms_no_other_chain_of_its_node() {
     let cluster = Cluster::up(&["--chains", "2", "--relays", "1"]);
     cluster.open_market();

@@ -352,10 +352,14 @@ impl Recovery<'_> {
         let restored = backup::restore_over(backup, &self.record.id(), &self.genesis, &nodes, how);
         // Also after a failure, which may have completed the data of a node.
         let handed_over = self.nodes.iter().try_for_each(hand_over);
-        let Restoration { report, roots, aside } = restored.context(
-            "no old data were deleted, so the disk needs room for both. Repeat the command after \
-             fixing this",
-        )?;
+        let Restoration { report, roots, aside } = restored.map_err(|error| {
+            let advice = match error {
+                BackupError::NoQuorum(_) => "no data were moved",
+                _ => "no old data were deleted, so the disk needs room for both",
+            };
+            anyhow::Error::new(error)
+                .context(format!("{advice}. Repeat the command after fixing this"))
+        })?;
         let untold = report.warnings.iter().filter(|it| !self.record.missing.contains(it));
         untold.for_each(|it| tell(&format!("warning: {it}")));
         for folder in aside {

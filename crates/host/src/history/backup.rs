@@ -15,6 +15,7 @@
 //! | [`replay`] | brings all chains to their tips, to verify them or to restore nodes |
 //! | [`restore`](mod@restore) | makes the data of a node or an observer |
 //! | [`new_data`] | their database, while it is filled |
+//! | [`quorum`] | whether the restored chains can start |
 //! | [`aside`] | moves a node's old data out of the way |
 //! | [`rehearse`](mod@rehearse) | restores into a scratch directory |
 //! | [`repack`](mod@repack) | makes the packs that a store of old blocks lacks |
@@ -30,6 +31,7 @@ mod manifest;
 mod merge;
 mod new_data;
 pub(crate) mod nodes;
+mod quorum;
 mod rehearse;
 mod repack;
 mod replay;
@@ -129,6 +131,9 @@ pub enum BackupError {
     NoSurvivor(String),
     #[error("{0}. Keep all data, and repeat the command with `--without` the wrong one")]
     Disagreement(String),
+    /// The topology lacks too many of a chain's validators in the backup.
+    #[error("{0}")]
+    NoQuorum(String),
     #[error("the process stops")]
     Stopped,
     /// A thread of [`follow`](follow()) has ended.

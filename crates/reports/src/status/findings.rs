@@ -89,7 +89,11 @@ fn of_chain(view: &ChainView) -> Option<Finding> {
         return (ready < all && ready <= view.quorum())
             .then(|| Finding::warning(format!("replicas {chain}"), text));
     }
-    let next = if all - silent.len() < view.quorum() {
+    let next = if all == 0 {
+        "No node in the topology is one of its validators. After a restore, see \
+         docs/operate/disaster-recovery.md#if-validators-have-changed."
+            .to_owned()
+    } else if all - silent.len() < view.quorum() {
         let quorum = view.quorum();
         let give_up = format!(
             " If it is lost and never had accounts, run `tributary chains cancel {chain} --lost`."

@@ -40,7 +40,8 @@ pub fn rehearse(
     let chains: Vec<_> = all_chains(&whole).filter(|it| !gone.contains(it)).collect();
     let (storage, owner) = (begin_node(into)?, DataOwner::Node(chains.clone()));
     let mut drafts = [NewData { database: storage.database.clone(), packs: None, owner }];
-    let (report, roots) = replay(backup, manifest, genesis, Start::Checkpoint, Some(&mut drafts))?;
+    let (report, roots, _) =
+        replay(backup, manifest, genesis, Start::Checkpoint, Some(&mut drafts))?;
     drop((drafts, storage));
     let storage = Storage::open(&data_dir::restoring(into), 0)?;
     for chain in chains {

@@ -14,6 +14,7 @@ use tributary_wire::node::ArchivedBlock;
 
 use super::checkpoints::{check_all, generations, load_newest};
 use super::new_data::{DataOwner, NewData, end_chain};
+use super::quorum::Quorum;
 use super::restore::Roots;
 use super::source::{ChainSource, check_certificate};
 use super::{Backup, BackupError, Manifest, Replayed, Report, Start};
@@ -41,19 +42,20 @@ pub fn verify_from(
     genesis: &Genesis,
     start: Start,
 ) -> Result<Report, BackupError> {
-    let (report, _) = replay(backup, backup.manifest()?, genesis, start, None)?;
+    let (report, ..) = replay(backup, backup.manifest()?, genesis, start, None)?;
     let damaged: Vec<_> = report.chains.values().flat_map(|it| it.damaged.clone()).collect();
     if damaged.is_empty() { Ok(report) } else { Err(BackupError::DamagedCheckpoints(damaged)) }
 }
 
 /// Gives each of `targets` the chains that it hosts. Without `targets` it checks all files instead.
+/// The quorums are those of the active chains.
 pub(super) fn replay(
     backup: &Backup,
     manifest: Manifest,
     genesis: &Genesis,
     start: Start,
     mut targets: Option<&mut [NewData]>,
-) -> Result<(Report, Roots), BackupError> {
+) -> Result<(Report, Roots, Vec<Quorum>), BackupError> {
     manifest.check_cluster(genesis)?;
     if let Some(proof) = &manifest.topology {
         proof.verify(genesis).map_err(invalid(genesis.hf_chain()))?;
@@ -63,7 +65,7 @@ pub(super) fn replay(
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
     let (mut anchor, mut chains, checks_all) = (None, BTreeMap::new(), targets.is_none());
     let mut warnings = manifest.missing.clone();
-    let mut has_wires = false;
+    let (mut has_wires, mut quorums) = (false, Vec::new());
     for chain in all_chains(genesis) {
         let source = ChainSource { backup, manifest: &manifest, genesis, chain, signatures, stop };
         let targets = targets.as_deref_mut().unwrap_or_default();
@@ -89,6 +91,7 @@ pub(super) fn replay(
         added.extend(ledger.shape().into_iter().flat_map(|shape| shape.added));
         channels.extend(ledger.channel_status().into_iter().map(|it| ((chain, it.peer), it)));
         books.push(ledger.books());
+        quorums.push(Quorum::of(&ledger));
     }
     let gone = cancelled(&added);
     channels.retain(|(chain, peer), _| !gone.contains(chain) && !gone.contains(peer));
@@ -99,8 +102,9 @@ pub(super) fn replay(
         report.channels.retain(|it| is_active(&added, it.peer) || has_money(it));
     }
     check_books(&books)?;
+    quorums.retain(|it| is_active(&added, it.chain));
     let (anchor, topology) = (anchor.map(|it| it.to_string()), manifest.topology.clone());
-    Ok((Report { manifest, chains, warnings }, Roots { anchor, topology, has_wires }))
+    Ok((Report { manifest, chains, warnings }, Roots { anchor, topology, has_wires }, quorums))
 }
 
 /// Compares the serials of the manifest's topology and of the one at the HF chain's tip. They differ if it changed

@@ -53,7 +53,7 @@ pub fn salvage(
     });
     let checked = drafted.and_then(|(manifest, warnings)| {
         tracing::info!("signatures, channels and books are checked");
-        let (mut report, _) = replay(backup, manifest, genesis, Start::Checkpoint, Some(&mut []))?;
+        let (mut report, ..) = replay(backup, manifest, genesis, Start::Checkpoint, Some(&mut []))?;
         report.warnings.extend(warnings.into_values());
         Ok(report)
     });

@@ -421,6 +421,16 @@ fn only_a_chain_that_has_lost_too_many_disks_is_told_to_restore() {
 }
 
 #[test]
+fn a_chain_whose_replicas_are_all_outsiders_is_told_to_correct_its_topology() {
+    let mut view = view_of(&["a", "b", "c"], None, RouterAnswers::default(), |_, _| {});
+    view.chains[0].commits = false;
+    for replica in &mut view.chains[0].replicas {
+        replica.report = Some(ReplicaReport { votes: false, ..ReplicaReport::default() });
+    }
+    assert!(texts(&view)[0].contains("No node in the topology"), "{:?}", texts(&view));
+}
+
+#[test]
 fn a_gateway_is_missed_only_if_no_router_of_its_institution_hears_it() {
     let with = |reports: &[(InstitutionId, &str, u64, bool)]| {
         let mut view = view_of(&["a", "b", "c"], None, RouterAnswers::default(), |_, _| {});
