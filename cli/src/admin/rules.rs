@@ -200,7 +200,9 @@ async fn dry_run(client: &Client, root: &Path, skipped: &[ChainId]) -> Result<()
         institutions.iter().filter(|it| it.operator && !it.keys.is_empty()).peekable();
     let may_order = operators.peek().is_none() || operators.any(|it| it.id == client.institution());
     ensure!(may_order, "only an operating institution can change the rules");
-    tell(&format!("Every replica knows version {RULES_MAX}. Chains that would switch: {old}."));
+    tell(&format!(
+        "Every replica knows version {RULES_MAX}. Chains that would switch: {old} in all."
+    ));
     if old > 0 {
         tell(OLD_READERS);
     }

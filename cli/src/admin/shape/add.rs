@@ -283,8 +283,8 @@ pub async fn cancel(client: &Client, root: &Path, id: ChainId, is_lost: bool) ->
         None => bail!("no chain {id} was added"),
         Some(ChainStatus::Active) if is_lost => give_up(client, root, id).await?,
         Some(ChainStatus::Active) => bail!(
-            "chain {id} is active: `chains drain {id}` empties it. If it has lost its quorum and \
-             never had accounts, give --lost"
+            "chain {id} is active, so it stays in the cluster, even after `chains drain` has emptied \
+             it. If it has lost its quorum and never had accounts, give --lost"
         ),
         Some(ChainStatus::Cancelled) => {}
         Some(_) => order(client, root, ShapeChange::CancelChain(id)).await?,

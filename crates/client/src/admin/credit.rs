@@ -41,9 +41,9 @@ impl Admin<'_> {
             if wanted.written_off_before.checked_add(wanted.amount) == Some(total) {
                 return Ok(());
             }
-            let reason = format!(
-                "{total} minor units are written off so far: name that total to write off more"
-            );
+            let total = Box::pin(self.shown_amount(account, total)).await;
+            let reason =
+                format!("{total} is written off so far: name that total to write off more");
             return Err(error.explained(|_| Some(reason)));
         }
         // The refusal stands even if its cause cannot be read.
@@ -54,6 +54,18 @@ impl Admin<'_> {
             return Err(error.explained(|_| Some(cause.to_owned())));
         }
         Err(error.explained(|code| explain(code).map(str::to_owned)))
+    }
+
+    /// For the text of a refusal, which stands even if the account's currency cannot be read.
+    pub(super) async fn shown_amount(self, account: AccountId, amount: Amount) -> String {
+        let asset = match account.is_merchant() {
+            true => self.client.settled_merchant(account).await.map(|it| Some(it?.value.asset)),
+            false => self.client.account(account).await.map(|it| Some(it?.value.asset)),
+        };
+        match asset {
+            Ok(Some(asset)) => self.client.money(amount, asset).to_string(),
+            _ => format!("{amount} minor units"),
+        }
     }
 
     /// The ledger accepts a closed party, although it can never borrow or lend.

@@ -150,10 +150,9 @@ impl Admin<'_> {
             && let Ok(Some(line)) = Box::pin(self.client.credit_line(set.account)).await
             && !line.value.debt.is_zero()
         {
-            let debt = line.value.debt;
-            let reason = format!(
-                "the account has a debt of {debt} minor units: it must be repaid or written off first"
-            );
+            let debt = Box::pin(self.shown_amount(set.account, line.value.debt)).await;
+            let reason =
+                format!("the account has a debt of {debt}: it must be repaid or written off first");
             return Err(error.explained(|_| Some(reason)));
         }
         Err(error)

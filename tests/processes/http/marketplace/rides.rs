@@ -263,7 +263,7 @@ fn refusals_name_their_cause(platform: &mut Platform<'_>, cluster: &Cluster) {
     for (line, code, said) in [
         ("credit write-off rider-gift-1 1.00", 0, "was not written off again"),
         ("credit write-off rider-gift-1 0.50", 1, "add: --written-off-before 1.00"),
-        ("customers close rider-gift-1", 1, "a debt of 200 minor units"),
+        ("customers close rider-gift-1", 1, "a debt of 2.00"),
         ("credit set promos --lender operator --limit 5", 1, "with a float cannot borrow"),
         ("credit set reserve --lender driver-1 --limit 5", 1, "limit or debt itself"),
         ("merchants close gone", 0, "closed"),
