@@ -354,7 +354,7 @@ impl Recovery<'_> {
         let handed_over = self.nodes.iter().try_for_each(hand_over);
         let Restoration { report, roots, aside } = restored.map_err(|error| {
             let advice = match error {
-                BackupError::NoQuorum(_) => "no data were moved",
+                BackupError::CannotStart(_) => "no data were moved",
                 _ => "no old data were deleted, so the disk needs room for both",
             };
             anyhow::Error::new(error)

@@ -2,7 +2,7 @@
 
 use tributary_chain::Action;
 use tributary_chain::credit::{ChangeCredit, CreditChange};
-use tributary_types::{AccountId, Amount, OutcomeCode};
+use tributary_types::{AccountId, Amount, AssetId, OutcomeCode};
 
 use super::first_use::not_submitted;
 use crate::{AccountStatus, Admin, AskError, ItemError, OperationError, operation};
@@ -58,12 +58,8 @@ impl Admin<'_> {
 
     /// For the text of a refusal, which stands even if the account's currency cannot be read.
     pub(super) async fn shown_amount(self, account: AccountId, amount: Amount) -> String {
-        let asset = match account.is_merchant() {
-            true => self.client.settled_merchant(account).await.map(|it| Some(it?.value.asset)),
-            false => self.client.account(account).await.map(|it| Some(it?.value.asset)),
-        };
-        match asset {
-            Ok(Some(asset)) => self.client.money(amount, asset).to_string(),
+        match self.asset_and_status(account).await {
+            Ok(Some((asset, _))) => self.client.money(amount, asset).to_string(),
             _ => format!("{amount} minor units"),
         }
     }
@@ -73,15 +69,24 @@ impl Admin<'_> {
         if !self.client.access().covers(party) {
             return Ok(());
         }
-        let status = match party.is_merchant() {
-            true => self.client.settled_merchant(party).await.map(|it| Some(it?.value.status)),
-            false => self.client.account(party).await.map(|it| Some(it?.value.status)),
-        };
-        if status.map_err(not_submitted)? == Some(AccountStatus::Closed) {
+        let found = self.asset_and_status(party).await.map_err(not_submitted)?;
+        if let Some((_, AccountStatus::Closed)) = found {
             let reason = format!("the {role} is closed, so the limit can only be 0");
             return Err(OperationError::Refused { code: OutcomeCode::StatusConflict, reason });
         }
         Ok(())
+    }
+
+    /// Of a customer or merchant.
+    async fn asset_and_status(
+        self,
+        account: AccountId,
+    ) -> Result<Option<(AssetId, AccountStatus)>, AskError> {
+        Ok(if account.is_merchant() {
+            self.client.settled_merchant(account).await?.map(|it| (it.value.asset, it.value.status))
+        } else {
+            self.client.account(account).await?.map(|it| (it.value.asset, it.value.status))
+        })
     }
 
     /// Which cause of `status_conflict` holds now.

@@ -131,9 +131,9 @@ pub enum BackupError {
     NoSurvivor(String),
     #[error("{0}. Keep all data, and repeat the command with `--without` the wrong one")]
     Disagreement(String),
-    /// The topology lacks too many of a chain's validators in the backup.
+    /// The topology or a node's settings lack validators that the backup needs.
     #[error("{0}")]
-    NoQuorum(String),
+    CannotStart(String),
     #[error("the process stops")]
     Stopped,
     /// A thread of [`follow`](follow()) has ended.

@@ -4,7 +4,6 @@
 //! snapshot. In that state the chain waits for its [epoch](crate::node::epoch). The data are built beside
 //! their place, and moved there once the whole backup is verified.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -13,13 +12,12 @@ use tributary_files::PUBLIC_MODE;
 use tributary_ledger::Genesis;
 use tributary_ledger::proof::TopologyProof;
 use tributary_replica::store::StorageFault;
-use tributary_service::Topology;
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_service::topology::stored::StoredTopology;
 use tributary_transport::trust::Anchor;
 
 use super::new_data::{DataOwner, NewData};
-use super::quorum::Quorum;
+use super::quorum::check_quorums;
 use super::replay::replay;
 use super::{Backup, BackupError, Manifest, Report, Start, aside, at, invalid};
 use crate::history::packs::PackSettings;
@@ -27,9 +25,6 @@ use crate::node::cluster::chains_of;
 use crate::node::config::NodeConfig;
 use crate::observer::from_backup::{self, Draft};
 use crate::storage::Storage;
-
-const PUT_BACK: &str = "Put back topology.toml and the nodes' settings and keys from the time of the \
-    backup: see docs/operate/disaster-recovery.md#if-validators-have-changed";
 
 /// What a machine must know of a backup, even if it has no node. None of it is secret.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -133,50 +128,6 @@ pub fn restore_over(
         finish_node(&node.data_dir, &report.manifest)?;
     }
     Ok(Restoration { report, roots, aside: moved })
-}
-
-/// Refuses to set data aside for a chain that cannot start. A restore without old data only warns, so
-/// that other chains can come back although the keys of one are gone.
-fn check_quorums(
-    quorums: &[Quorum],
-    nodes: &[NodeConfig],
-    old: OldData,
-    report: &mut Report,
-) -> Result<(), BackupError> {
-    let ledger = report.manifest.topology.as_ref().map(|proof| &proof.topology);
-    let mut shortfalls = BTreeSet::new();
-    for node in nodes {
-        let name = &node.name;
-        let topology = match (Topology::read_file(&node.topology), ledger) {
-            (Ok(written), Some(ledger)) => written.with_ledger(ledger),
-            (Ok(written), None) => written,
-            (Err(error), _) => {
-                report.warnings.push(format!("{name} cannot start yet: {error}"));
-                continue;
-            }
-        };
-        let (chains, entry) = (chains_of(node, ledger), topology.node(name));
-        // A node's topology need not list the chains of other nodes.
-        for quorum @ Quorum { chain, .. } in quorums {
-            if chains.contains(chain) {
-                shortfalls.extend(quorum.shortfall(&topology));
-            } else if entry.is_some_and(|it| it.replicas.iter().any(|it| it.chain == *chain)) {
-                shortfalls
-                    .insert(format!("the settings of {name} lack its replica of chain {chain}"));
-            }
-        }
-    }
-    if shortfalls.is_empty() {
-        return Ok(());
-    }
-    let said = format!("{}. {PUT_BACK}", Vec::from_iter(shortfalls).join("; "));
-    if old == OldData::SetAside {
-        return Err(BackupError::NoQuorum(said));
-    }
-    report
-        .warnings
-        .push(format!("{said}. Then restore every machine with `recovery start --again`"));
-    Ok(())
 }
 
 /// Removes a failed draft that lies beside old data. Any other stays, so that the node cannot start as
