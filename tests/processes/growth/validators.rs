@@ -99,6 +99,25 @@ fn a_restore_of_replaced_validators_is_refused_until_their_topology_is_back() {
 }
 
 #[test]
+fn a_validator_that_joined_after_the_backup_is_told_to_join_again() {
+    let cluster = Cluster::up(SMALL);
+    let vault = Vault::new(&cluster);
+    let id = vault.create(&cluster);
+    cluster.says("validator add --chain 1", 0, &["1 voting"]);
+    cluster.stop();
+    cluster.says(&format!("{} --yes", vault.recovery_line("backup", &id)), 0, &["is restored"]);
+
+    let up = cluster.spawn(&["cluster", "up"]);
+    wait_until("the chain runs, and status names the way out", WAIT, || {
+        text(&cluster.run_raw(&["status"]).stdout).contains("`validators add` that brought it")
+            && cluster.run_raw(&["books"]).status.success()
+    });
+    cluster.says("validator add --chain 1", 0, &["1 voting"]);
+    let output = up.wait_with_output().unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
+}
+
+#[test]
 fn a_validator_that_does_not_learn_that_it_has_left_harms_no_other_chain_of_its_node() {
     let cluster = Cluster::up(&["--chains", "2", "--relays", "1"]);
     cluster.open_market();

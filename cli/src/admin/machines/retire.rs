@@ -87,7 +87,8 @@ pub async fn run(
     processes.retain(|process| machine_of(process) != machine);
     listing.commit(&processes).await?;
     tell(&format!(
-        "{machine} has left the cluster. Switch it off, and wipe its disks and its /etc/tributary."
+        "{machine} has left the cluster. Switch it off. Take a new backup, and then wipe its disks \
+         and its /etc/tributary."
     ));
     if before.iter().any(|it| it.kind == ProcessKind::Router && machine_of(it) == machine) {
         tell(

@@ -335,7 +335,7 @@ async fn finish(
             true => {
                 "Its node stops it. Keep the seed files of a machine that stays in the cluster."
             }
-            false => "It is safe to switch it off. Destroy its key.",
+            false => "It is safe to switch it off. Take a new backup, and then destroy its key.",
         };
         tell(&format!("Validator {number} has left chain {chain}, and every chain knows. {next}"));
     }

@@ -106,6 +106,7 @@ impl Readiness for NodeReadiness {
 fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
     let standstill = published.pulse().and_then(|pulse| pulse.standstill(Instant::now()));
     let wait_for_epoch = published.wait_for_epoch();
+    let votes = published.pulse().is_none_or(|pulse| pulse.health.votes);
     let is_bft = published.engine().bft.is_some();
     let Some(published) = published.get() else {
         return Some(format!("chain {chain} is starting"));
@@ -114,7 +115,10 @@ fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
         return None;
     }
     if let Some(wait) = wait_for_epoch {
-        return Some(format!("chain {chain} {wait}"));
+        let hint = ". This validator had not joined yet. If the chain runs, repeat the `validators \
+                    replace` or `validators add` that brought it";
+        let hint = if votes { "" } else { hint };
+        return Some(format!("chain {chain} {wait}{hint}"));
     }
     let status = published.status;
     if status.lacks_sealed_pages {
