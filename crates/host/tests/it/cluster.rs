@@ -1,8 +1,8 @@
-//! A small cluster in this process: real nodes, storage and connections. Each node has its own
-//! loopback address, so that test processes do not clash.
+//! A small cluster in this process: real nodes, storage and connections. Ports are reserved
+//! across test processes. Another IP address would not do: a node's UNIX socket is named after the
+//! node and its port alone.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -17,6 +17,7 @@ use tributary_service::data_dir::{self, Origin};
 use tributary_service::keys;
 use tributary_service::tls::TlsPaths;
 use tributary_service::topology::{NodeEntry, NodeRole, RelayEntry, ReplicaPlace, Topology};
+use tributary_testnet::reserve_address;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Credentials, Endpoint, Expected, Identity, PeerLink, Role, RoleKind};
 use tributary_types::{AssetId, ChainId, InstitutionId, SigningKey, TimeMs};
@@ -346,8 +347,8 @@ fn topology(replicas: u16) -> Topology {
     let node = |number: u16, role, place| NodeEntry {
         name: format!("node-{number}"),
         role,
-        address: address(2 * number),
-        http: address(2 * number + 1),
+        address: reserve_address().unwrap(),
+        http: reserve_address().unwrap(),
         replicas: vec![place],
     };
     let user = (0..replicas).map(|validator| {
@@ -357,24 +358,17 @@ fn topology(replicas: u16) -> Topology {
     let nodes = user.chain([node(replicas, NodeRole::HfAggregator, hf)]).collect();
     let relay = |number: u16| RelayEntry {
         name: format!("relay-{number}"),
-        http: address(2 * (replicas + 1) + number),
+        http: reserve_address().unwrap(),
     };
     Topology { nodes, relays: (0..2).map(relay).collect(), ..Topology::default() }
 }
 
-/// Plain `cargo test` runs tests as threads of one process, where they would share addresses and
-/// metrics. A test keeps its turn until its thread ends.
+/// Plain `cargo test` runs tests as threads of one process, where they would share metrics. A
+/// test keeps its turn until its thread ends.
 fn wait_for_turn() {
     static TURN: Mutex<()> = Mutex::new(());
     thread_local! {
         static HELD: MutexGuard<'static, ()> = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     }
     HELD.with(|_| ());
-}
-
-/// An address that no other process uses: it and the port contain the process id.
-fn address(number: u16) -> SocketAddr {
-    let [high, middle, low, _] = (std::process::id() << 8).to_be_bytes();
-    let port = 10_000 + u16::from(high) * 64 + number;
-    SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, middle, low, 1)), port)
 }

@@ -4,6 +4,7 @@ use std::net::{TcpListener, UdpSocket};
 
 use tributary_host::{Checked, Host};
 use tributary_service::topology::NodeRole;
+use tributary_testnet::reserve_address;
 use tributary_transport::{Identity, Role};
 use tributary_types::OutcomeCode;
 
@@ -22,13 +23,11 @@ fn data_in_use_are_named() {
     let batch = open_and_issue(&cluster.genesis, 0..1);
     cluster.submit(&batch);
     let mut second = cluster.config(0);
-    let topology = std::fs::read_to_string(&second.topology).unwrap();
+    let mut topology = cluster.topology.clone();
+    topology.nodes[0].address = reserve_address().unwrap();
+    topology.nodes[0].http = reserve_address().unwrap();
     let moved = cluster.dir.path().join("moved.toml");
-    let port = |address: std::net::SocketAddr| format!(":{}\"", address.port());
-    let node = &cluster.topology.nodes[0];
-    let topology =
-        topology.replace(&port(node.address), ":9001\"").replace(&port(node.http), ":9002\"");
-    std::fs::write(&moved, topology).unwrap();
+    std::fs::write(&moved, toml::to_string(&topology).unwrap()).unwrap();
     second.topology = moved;
     let checked = Checked::load(second, NodeRole::ShardNode).unwrap();
     let error = Host::start(checked, None).unwrap_err().to_string();
